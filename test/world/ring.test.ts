@@ -33,6 +33,33 @@ describe('a join', () => {
     ])
   })
 
+  // Operators go on to the next host when they read `settled`.
+  test.each([1, 3])('is waited for by the status of all who know of it (seed %i)', (seed) => {
+    const { world, hosts } = founded(3, { seed })
+    keyspace(world, hosts)
+    const fourth = joiner(world, 'n4')
+    const early = new Set<string>()
+    const isIn = (host: VirtualHost): boolean =>
+      epochOf(host) > 0 && membersIn(recordOf(host)).includes('n4')
+    const took = world.until(
+      () => {
+        const said = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
+        for (const { host, status } of said) {
+          const knows =
+            host === fourth
+              ? status?.nodes.length !== 1
+              : ringOf(host).peers.some(({ hostId }) => hostId === fourth.hostId)
+          if (knows && status?.settled && !isIn(host)) early.add(host.name)
+        }
+        return said.every(({ host, status }) => isIn(host) && status?.settled)
+      },
+      20_000,
+      2,
+    )
+    expect([...early]).toEqual([])
+    expect(took).toBeDefined()
+  })
+
   test('of several at once is queued, and none is refused', () => {
     const { world, hosts } = founded(3, { seed: 2 })
     keyspace(world, hosts)

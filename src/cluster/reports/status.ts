@@ -15,7 +15,7 @@ import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../recor
 import { knownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { servicesOf, type ServiceInstance } from './service-facts.js'
-import { ringWaits, type Waiting } from './waiting.js'
+import { newcomers, ringWaits, type Waiting } from './waiting.js'
 
 /** Where a node stands in the ring. */
 export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
@@ -55,7 +55,7 @@ export interface ClusterStatus {
   readonly digest: string | null
   /**
    * Whether every live member heard from since the last change has the same view and the same record, no
-   * member is suspected, and no change is pending.
+   * member is suspected, no change is pending, and no agent waits for its place in the ring.
    */
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
@@ -71,6 +71,8 @@ export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView)
   const held = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => waitOf(view, member))
   if (ring !== undefined && held !== undefined) waitingFor.push(...ringWaits(view.self, ring, held))
+  // What was found so far says better why a newcomer waits.
+  if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...newcomers(view, ring))
   return {
     cluster: view.cluster,
     clusterId: held === undefined ? null : (ring?.clusterId ?? null),

@@ -1,7 +1,8 @@
 /** Which nodes a pending change waits for, and why, in words that an operator can act on. */
 import type { HostId } from '../../gossip/identity.js'
+import type { GossipView } from '../../gossip/view.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
-import { memberOf, nameIn } from '../record/record.js'
+import { bannedIn, memberOf, nameIn } from '../record/record.js'
 import type { RingView } from './ring-view.js'
 
 /** A node that a change waits for. */
@@ -34,4 +35,23 @@ export function ringWaits(
       (missing.length === 0 ? [self] : missing).map((hostId) => wait(hostId, why)),
     ),
   ]
+}
+
+/**
+ * Agents that run and do not have their place in the ring yet. No change stands for a newcomer before it has asked, and
+ * none holds between two stages; who took that for the end would take the next host's disk too early.
+ */
+export function newcomers({ self, members }: GossipView, ring: RingView): Waiting[] {
+  const record = ring.current?.record
+  const present = ring.peers.filter(({ present }) => present)
+  if (record === undefined && present.every(({ epoch }) => epoch === 0)) return []
+  const agents = new Set([self, ...present.map(({ hostId }) => hostId)])
+  const lacksPlace = (hostId: HostId): boolean => {
+    if (record === undefined) return hostId === self
+    const member = memberOf(record, hostId)
+    return member ? member.state === 'joining' : bannedIn(record, hostId) === undefined
+  }
+  return members
+    .filter(({ hostId }) => agents.has(hostId) && lacksPlace(hostId))
+    .map(({ name, hostId }) => ({ name, hostId, for: 'a place in the ring' }))
 }
