@@ -9,9 +9,12 @@ import { parse } from 'yaml'
 import { onPath } from '../../scripts/mdbook.mjs'
 
 const TOOLS = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'ip', 'openssl']
-const isAble =
-  TOOLS.every((tool) => onPath(tool, process.env['PATH'] ?? '') !== null) &&
-  spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
+const lacking = [
+  ...(spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
+    ? []
+    : ['root with namespaces']),
+  ...TOOLS.filter((tool) => onPath(tool, process.env['PATH'] ?? '') === null),
+]
 
 test('each value of the chart may be set', () => {
   const Keys = v.record(v.string(), v.unknown())
@@ -21,7 +24,12 @@ test('each value of the chart may be set', () => {
   expect(Object.keys(properties).sort()).toEqual([...Object.keys(values), 'global'].sort())
 })
 
-if (isAble)
+// In CI a skipped test fails the suite.
+if (lacking.length > 0)
+  process.stderr.write(
+    `Left out: the chart before a real API server, for it needs ${lacking.join(', ')}. See test/deploy/README.md.\n`,
+  )
+else
   test('Kubernetes takes what the chart makes', () => {
     const WORK = mkdtempSync(join(tmpdir(), 'murmur-chart-'))
     const how = { encoding: 'utf8', env: { ...process.env, WORK } } as const
