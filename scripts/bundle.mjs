@@ -158,7 +158,7 @@ function pdfWithin(build) {
 
 /**
  * classic-level looks for its native part beside its own source; from the bundle it must ask where
- * the package stands.
+ * the package stands. Its loader takes the part for musl only on Alpine, so that is tried where its choice does not load.
  *
  * @param {import('esbuild').PluginBuild} build
  */
@@ -166,9 +166,18 @@ function nativeLevel(build) {
   build.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
     loader: 'js',
     contents: `
-      const { dirname } = require('node:path')
+      const { dirname, join } = require('node:path')
       const find = require
       const place = dirname(find.resolve('classic-level/package.json'))
-      module.exports = require('node-gyp-build')(place)`,
+      try {
+        module.exports = require('node-gyp-build')(place)
+      } catch (error) {
+        const own = process.platform + '-' + process.arch
+        try {
+          module.exports = find(join(place, 'prebuilds', own, 'classic-level.musl.node'))
+        } catch {
+          throw error
+        }
+      }`,
   }))
 }
