@@ -90,7 +90,8 @@ export function configurationsFor(
   modules: Modules = new Map(),
 ): ProtocolVariant[] {
   if (asked === 'none' || (asked === undefined && nodes > COMPARED_UP_TO)) return [SHIPPED]
-  return [SHIPPED, ...protocolsIn(asked ?? 'all').flatMap((each) => configurationOf(each, modules))]
+  const named = protocolsIn(asked ?? 'all').flatMap((each) => configurationOf(each, modules))
+  return [...new Set([SHIPPED, ...named])]
 }
 
 /** Reads `swim:suspicionMult=4,probeInterval=500,lifeguard`, where settings belong to the protocol before them. */
@@ -115,7 +116,7 @@ function configurationOf(
 ): ProtocolVariant[] {
   if (name === 'all' && Object.keys(settings).length === 0) return VARIANTS
   const made = modules.get(name)?.(settings) ?? protocolNamed(name, settings) ?? unknown(name)
-  if (made.kind === 'tuned') return made.configuration === SHIPPED ? [] : [made.configuration]
+  if (made.kind === 'tuned') return [made.configuration]
   throw wrongUse(`--compare ${name}: ${problemsText(made.problems)}`)
 }
 

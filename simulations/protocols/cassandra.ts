@@ -63,11 +63,13 @@ const SAMPLES = 1000
 const LN10 = ln(10)
 /** The version of a node that has shut down, which no heartbeat outdoes. */
 const SHUT_DOWN = 2 ** 31 - 1
+/** A longer fact is not published, and counts as missed. */
+const VALUE_MAX = 1 << 16
 
 /** `started` is Cassandra's generation; `version` counts heartbeats and facts alike. */
 const digest = { name: word, started: varint, version: varint }
 const Digest = struct(digest)
-const Fact = struct({ key: word, value: blob(1 << 16), version: varint })
+const Fact = struct({ key: word, value: blob(VALUE_MAX), version: varint })
 const State = struct({ ...digest, address: word, facts: list(Fact, ITEMS_MAX) })
 const Message = union({
   syn: { digests: list(Digest, ITEMS_MAX) },
@@ -155,6 +157,7 @@ class Gossiper implements SimulatedMachine {
   }
 
   publish(key: string, value: Uint8Array): SimulatedEffect[] {
+    if (value.length > VALUE_MAX) return []
     const { self } = this
     const others = self.facts.filter((fact) => fact.key !== key)
     self.facts = [...others, { key, value, version: ++self.version }]

@@ -116,6 +116,11 @@ describe('cassandra', () => {
     expect(summary).toMatchObject({ factMissed: 0, departureMissed: 0 })
     expect(summary['departureLastMs']).toBeLessThan(10)
   })
+
+  test('a fact that is too long for it reaches nobody, and the run goes on', () => {
+    const long: Fault = { kind: 'publish', node: 'n1', key: 'load', value: '7'.repeat(70_000) }
+    expect(run(cassandra, [[1000, long]], { calm: 3000 })['factMissed']).toBeGreaterThan(0)
+  })
 })
 
 describe('rapid', () => {

@@ -76,6 +76,7 @@ describe('protocols with settings of their own', () => {
     const names = (asked: string) => configurationsFor(asked, 10).map(({ name }) => name)
     expect(names('all,rapid:K=12,H=11')).toEqual([...names('all'), 'rapid:K=12,H=11'])
     expect(names('all')).not.toContain('rapid')
+    expect(names('all,swim')).toEqual(names('all'))
   })
 
   test.each([
