@@ -4,6 +4,7 @@ import { TEXT_BYTES } from '../../cluster/locks/lock.js'
 import type { Address } from '../../base/machine.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { Document } from './document.js'
+import { patronictl } from './patronictl.js'
 
 /**
  * Bytes that are kept for small changes, so that a full store still takes renewals of sessions and the key
@@ -56,8 +57,8 @@ export function fullFinding(
   const token = asksForTokens ? "-H 'X-Consul-Token: TOKEN' " : ''
   const next =
     kind === 'history'
-      ? 'Say `patronictl -c /etc/patroni/config.yml edit-config -s max_timelines_history=20 ' +
-        `${database}\`, then on the host of this agent \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
+      ? `Say ${patronictl(largest, `edit-config -s max_timelines_history=20 ${database}`)}, ` +
+        `then on the host of this agent \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
         `${asksForTokens ? ', with the TOKEN of Patroni' : ''}: Patroni writes it again.`
       : // The database with the largest key is probably alive, so the command does not name it.
         '`patronictl -c /etc/patroni/config.yml remove DATABASE` removes the keys of a database ' +

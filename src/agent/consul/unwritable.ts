@@ -6,6 +6,7 @@ import type { Millis } from '../../base/machine.js'
 import { shellWord } from '../../base/shell-word.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import { keysAt, type Document } from './document.js'
+import { patronictl } from './patronictl.js'
 
 export interface SeenStore {
   readonly document: Document
@@ -23,7 +24,6 @@ const Rules = v.object({
   failsafe_mode: v.fallback(v.boolean(), false),
 })
 
-const CONTROL = 'patronictl -c /etc/patroni/config.yml'
 /** The key that Patroni has for each database from its first start on. */
 const BEGUN = 'initialize'
 
@@ -57,14 +57,14 @@ export function unwritable(
     if (document.keys.has(`${folder}leader`)) return []
     const scope = shellWord(database.replace(/^[^/]*\//, ''))
     if (keysAt(document, `${folder}members/`, true).length === 0) {
-      const next = `Start Patroni on its hosts. If the database is gone for good, \`${CONTROL} remove ${scope}\` ends this finding.`
+      const next = `Start Patroni on its hosts. If the database is gone for good, ${patronictl(folder, `remove ${scope}`)} ends this finding.`
       // It may have been shut down on purpose.
       return [{ ...says('none of its Patronis runs'), grave: false, ...advise(next) }]
     }
     const next =
       'A replica takes over within seconds if it has every row. If none does, start Patroni on the host of the ' +
       `last primary, which \`murmur explain database ${shellWord(database)}\` names. As a last resort, ` +
-      `\`${CONTROL} failover ${scope}\` lets you choose another server: rows that it lacks are lost.`
+      `${patronictl(folder, `failover ${scope}`)} lets you choose another server: rows that it lacks are lost.`
     return [{ ...says('none of its servers is the primary'), grave: true, ...advise(next) }]
   })
 }

@@ -47,3 +47,10 @@ test('a database without a primary is grave, unless all of it was shut down', ()
     { grave: false, next: expect.stringContaining('remove shop`') },
   ])
 })
+
+test('the advice for another namespace does not reach the database of the same name in the usual one', () => {
+  const advice = (folder: string, keys = {}) => found(store(keys, folder))[0]?.next
+  expect(advice('service/shop/')).toContain('-c /etc/patroni/config.yml remove shop`')
+  expect(advice('staging/shop/')).toContain('-c FILE remove shop` (FILE has the settings')
+  expect(advice('staging/shop/', { 'members/pg2': '{}' })).toContain('-c FILE failover shop`')
+})
