@@ -17,8 +17,10 @@ export const CLOCK_DIFFERS: Millis = 60_000
 
 /** What a clock showed counts for so long. */
 export const FRESH: Millis = 900_000
-/** Most clocks remembered: in a larger cluster a sample, and the clocks that differ. */
-const CLOCKS_MAX = 64
+/** So many clocks vote on the time: those heard last, right or wrong, so that they are a fair sample. */
+const SAMPLE = 64
+/** Most clocks remembered: the sample, and earlier ones that differ, which are only named. */
+const CLOCKS_MAX = 2 * SAMPLE
 /** One of so many pings tells the time: 11 bytes in about ten seconds. */
 const TOLD_EVERY = 16
 /** After its clock was set by STEP or more a node tells the time with every ping, for so long. */
@@ -119,7 +121,7 @@ export class Clocks {
     const differs = known?.differs ?? false
     clocks.delete(identity.hostId)
     clocks.set(identity.hostId, { identity, offset, last, most, at: now, differs })
-    if (clocks.size > CLOCKS_MAX) this.dropOne()
+    if (clocks.size > SAMPLE) this.dropEarlier()
     if (!this.allAgree || !this.isNear(offset) || !this.isNear(most)) this.compare(self)
   }
 
@@ -206,7 +208,7 @@ export class Clocks {
    */
   private median(): Millis {
     const own = this.shown
-    const all = [...this.clocks.values()].map(({ most }) => most + this.now - own)
+    const all = [...this.clocks.values()].slice(-SAMPLE).map(({ most }) => most + this.now - own)
     if (own >= UNSET_BEFORE || all.length === 0) all.push(0)
     all.sort((a, b) => a - b)
     const low = all[(all.length - 1) >> 1] ?? 0
@@ -223,10 +225,12 @@ export class Clocks {
     )
   }
 
-  /** Forgets the clock heard longest ago, if possible a right one. */
-  private dropOne(): void {
-    const all = [...this.clocks.values()]
-    const dropped = all.find(({ differs }) => !differs) ?? all[0]
-    if (dropped !== undefined) this.clocks.delete(dropped.identity.hostId)
+  /** Forgets the clocks from before the sample, but for the latest that differ. */
+  private dropEarlier(): void {
+    const { clocks } = this
+    for (const { identity, differs } of [...clocks.values()].slice(0, -SAMPLE))
+      if (!differs) clocks.delete(identity.hostId)
+    const [oldest] = clocks.keys()
+    if (clocks.size > CLOCKS_MAX && oldest !== undefined) clocks.delete(oldest)
   }
 }
