@@ -11,7 +11,7 @@ import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-byte
 import { decode } from '../../src/gossip/wire/codec.js'
 import { intent, message, record } from './arbitrary.js'
 import { sample } from '../soak.js'
-import { idOf } from './fixture.js'
+import { founders, idOf } from './fixture.js'
 
 describe('a record', () => {
   test('is read as it was written, and has the digest of its bytes', () => {
@@ -21,6 +21,21 @@ describe('a record', () => {
         expect(decodeRecord(sealed.bytes)).toEqual(sealed)
       }),
     )
+  })
+
+  test('is remembered as it was decoded, but only a few large ones are', () => {
+    const { record: first } = founders('n1')
+    const config = Array.from({ length: 60 }, (_, i) => ({
+      name: `app.${100 + i}`,
+      value: 'x'.repeat(16_000),
+    }))
+    const large = (attempt: number): Uint8Array =>
+      known(encodeRecord({ ...first, features: 2, config, attempt }), 'a record that fits').bytes
+    const bytes = large(0)
+    const decoded = decodeRecord(bytes)
+    expect(decodeRecord(bytes) === decoded).toBe(true)
+    for (let attempt = 1; attempt <= 4; attempt++) decodeRecord(large(attempt))
+    expect(decodeRecord(bytes) === decoded).toBe(false)
   })
 
   test('has one form: whatever is read has the bytes that it was read from', () => {
