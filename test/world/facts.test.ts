@@ -205,3 +205,15 @@ test('deleting a fact that is not there needs no room', () => {
   world.tell(nth(hosts, 0), { kind: 'publish', key: 'other', value: null })
   expect(tales(world, 'command.refused')).toEqual([])
 })
+
+test('a program may use its buffer again for the next value (seed 1)', () => {
+  const { world, hosts } = formed(2, { seed: 1 })
+  const [owner, other] = [nth(hosts, 0), nth(hosts, 1)]
+  const value = Buffer.alloc(1)
+  for (const count of [1, 2]) {
+    value[0] = count
+    world.tell(owner, { kind: 'publish', key: 'count', value })
+    world.run(1000)
+    expect(factOf(world, other, owner, 'count')).toEqual([count])
+  }
+})

@@ -70,7 +70,8 @@ export class FactKeeper {
   publish(key: string, value: Uint8Array | null): void {
     const held = this.members.facts(SELF)
     const version = this.members.version(SELF) + 1
-    const fact = { key, version, value }
+    // A copy: the caller may write its next value into the same bytes.
+    const fact = { key, version, value: value && new Uint8Array(value) }
     const problem = this.problemOf(key, value)
     if (problem === undefined && isSame(factOf(held, key)?.value ?? null, value)) return
     const reason = problem ?? this.overQuota(withFact(held, fact), key)
