@@ -201,7 +201,9 @@ describe('explain', () => {
 
   test('a verdict without evidence is told as such', () => {
     const lines = storyLines({ ...story, evidence: [] }, 'a', NOON + 4000)
-    expect(lines).toContain('This agent knows no accusation: it heard the verdict from others.')
+    expect(lines).toContain(
+      'This agent knows no accusation: the node itself, or others, said that it is down.',
+    )
     expect(lines).toContain('There is no evidence: nothing has changed since it was met.')
   })
 })

@@ -179,3 +179,24 @@ test('one that begins a new generation observes those who count on it from then 
   const counting = members.filter(({ observers }) => observers.includes(reborn.hostId))
   expect(observed.map(({ name }) => name)).toEqual(counting.map(({ name }) => name))
 })
+
+test('the evidence says of a member that drains that it announced this itself (seed 1)', () => {
+  const { world, hosts } = formed(2, { seed: 1 })
+  const [stays, stops] = [nth(hosts, 0), nth(hosts, 1)]
+  const why = (): string | undefined => stays.node?.evidence(stops.hostId).at(-1)?.detail
+  world.tell(stops, { kind: 'drain' })
+  world.run(1000)
+  expect(why()).toBe('it announced that it stops')
+})
+
+test('after a long outage nobody is told to start a member that had left (seed 1)', () => {
+  const { world, hosts } = formed(2, { seed: 1 })
+  const stays = nth(hosts, 0)
+  world.tell(nth(hosts, 1), { kind: 'leave' })
+  world.run(1000)
+  world.crash(stays)
+  world.setClock(stays, 4 * 86_400_000)
+  world.start(stays)
+  world.run(10_000)
+  expect([viewOf(world, stays).seeds, tales(world, 'seed.silent')]).toEqual([[], []])
+})

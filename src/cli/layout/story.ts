@@ -71,7 +71,7 @@ function accusation(story: Explanation): string[] {
     (entry) => `${entry.by ?? 'somebody'} at ${clockTime(entry.time)} (phi ${phiText(entry.phi)})`,
   )
   if (named.length === 0)
-    return ['This agent knows no accusation: it heard the verdict from others.']
+    return ['This agent knows no accusation: the node itself, or others, said that it is down.']
   const more = named.length - ACCUSERS_SHOWN
   const rest = more > 0 ? ` and ${more} more` : ''
   return [`Accused by ${named.slice(0, ACCUSERS_SHOWN).join(', ')}${rest}.`]

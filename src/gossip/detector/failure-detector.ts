@@ -115,6 +115,8 @@ export class Suspicions implements Accusers {
   readonly inquiring = new Set<RowNumber>()
   /** Accusers of those held down; bounded by the members that are down. */
   readonly downBy = new Map<RowNumber, readonly Accusation[]>()
+  /** Those that told this node themselves that they go down; bounded by the present members. */
+  readonly stopping = new Set<RowNumber>()
 
   constructor(settings: SuspicionLimits, trips: Pick<RoundTrips, 'lag'>) {
     this.settings = settings
@@ -222,6 +224,7 @@ export class Suspicions implements Accusers {
     this.held.delete(row)
     this.verifying.delete(row)
     this.inquiring.delete(row)
+    this.stopping.delete(row)
     this.downBy.delete(row)
   }
 
@@ -610,7 +613,8 @@ export class FailureDetector {
     const { roster } = this.parts
     if (held.state === 'alive')
       for (const by of claim.accusers) roster.noteAccuser(row, by, 'suspect', now)
-    const detail = roster.reason(claim.accusers)
+    const isAnnounced = this.suspicions.stopping.has(row)
+    const detail = isAnnounced ? 'it announced that it stops' : roster.reason(claim.accusers)
     this.down(row, claim.incarnation, claim.accusers, now, detail)
   }
 
@@ -645,6 +649,8 @@ export class FailureDetector {
     if (identity.generation !== held.generation) return this.meetNew(told, firstHand, now)
     if (!firstHand) this.parts.rumors.echo(row)
     if (firstHand && isPresent(state)) return this.heardFrom(row, incarnation, now)
+    if (firstHand && state === 'down' && this.members.isPresent(row))
+      this.suspicions.stopping.add(row)
     if (state === 'left' && !isGone(this.members.state(row))) {
       this.bury(row, state, now, now - told.age * 1000)
       return this.parts.rumors.spread(row, NEWS.introduction) // The age goes along.

@@ -44,7 +44,8 @@ export function restoreMembers(
       parts.missing.expect(member)
     } else recall(member, parts, now)
   }
-  for (const { identity } of [...outdated].sort(byLastLife)) parts.seeds.lead(identity.address)
+  for (const { identity, state } of [...outdated].sort(byLastLife))
+    parts.seeds.lead(identity.address, state === 'left')
   return outdated.map(({ identity }) => identity.hostId)
 }
 

@@ -22,6 +22,8 @@ interface Seed {
   readonly address: Address
   /** From an old view, not from the configuration. */
   readonly lead: boolean
+  /** A lead to a member that had left: nobody need be there, so it is tried without a word. */
+  readonly hadLeft: boolean
   tries: number
   /** The instance that answered there, or 0. */
   tag: Tag
@@ -63,10 +65,10 @@ export class Seeds {
   /**
    * Adds an address to try that nobody configured: where a member lived according to an old view.
    */
-  lead(address: Address): void {
+  lead(address: Address, hadLeft = false): void {
     const room = this.seeds.length < SEEDS_MAX && address !== this.own
     if (!room || this.find(address) !== undefined) return
-    this.seeds.push({ ...fresh(address), lead: true })
+    this.seeds.push({ ...fresh(address), lead: true, hadLeft })
   }
 
   /** Those with no member behind them at present. */
@@ -92,11 +94,9 @@ export class Seeds {
     const seed = this.find(address)
     if (seed === undefined || this.isJoined(seed)) return
     seed.tries++
-    if (seed.lead && this.isMet) {
-      if (seed.tries >= LEAD_TRIES) this.seeds = this.seeds.filter((other) => other !== seed)
-      return
-    }
-    if (seed.tries % SAY_EVERY !== 1) return
+    if (seed.lead && this.isMet && seed.tries >= LEAD_TRIES)
+      this.seeds = this.seeds.filter((other) => other !== seed)
+    if (this.isQuiet(seed) || seed.tries % SAY_EVERY !== 1) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
@@ -106,12 +106,16 @@ export class Seeds {
   }
 
   views(): SeedView[] {
-    const shown = this.isMet ? this.seeds.filter(({ lead }) => !lead) : this.seeds
+    const shown = this.seeds.filter((seed) => !this.isQuiet(seed))
     return shown.map((seed) => ({
       address: seed.address,
       state: this.isJoined(seed) ? 'joined' : seed.foreign ? 'foreign' : 'trying',
       tries: seed.tries,
     }))
+  }
+
+  private isQuiet({ lead, hadLeft }: Seed): boolean {
+    return lead && (hadLeft || this.isMet)
   }
 
   /** Drops the leads at whose addresses members are known by now. */
@@ -135,5 +139,5 @@ export class Seeds {
 }
 
 function fresh(address: Address): Seed {
-  return { address, lead: false, tries: 0, tag: 0, foreign: false }
+  return { address, lead: false, hadLeft: false, tries: 0, tag: 0, foreign: false }
 }
