@@ -8,7 +8,7 @@ import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { sample, seeds } from '../soak.js'
 import { letter } from './letters.js'
-import { epochOf, settle } from './ring-story.js'
+import { epochOf, founded, heal, joiner, part, settle } from './ring-story.js'
 import { counter, digests, formed, memberOf, nth, tales, viewOf, whole } from './story.js'
 
 describe.each(seeds(1, 2))(
@@ -169,3 +169,14 @@ function twoRings(seed: number) {
   })
   return { world, hosts: hosts ?? [], guests: guests ?? [] }
 }
+
+test('a newcomer that was cut off before it had the record is answered when it accuses members, and joins (seed 1)', () => {
+  const { world, hosts } = founded(3, { seed: 1 })
+  const newcomer = joiner(world, 'new')
+  world.until(() => viewOf(world, newcomer).members.length > hosts.length, 1000, 0.1)
+  part(world, [newcomer])
+  world.run(40_000)
+  expect([epochOf(newcomer), newcomer.node?.table.present]).toEqual([0, 1])
+  heal(world)
+  expect(world.until(() => whole(world) && epochOf(newcomer) > 1, 30_000)).toBeDefined()
+})

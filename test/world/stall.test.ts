@@ -140,3 +140,19 @@ test('one that stood still just before a verdict listens for a second first (see
   const [woke, verdict] = [tales(world, 'node.stalled'), tales(world, 'member.down')]
   expect(Math.round(nth(verdict, 0).at - nth(woke, 0).at)).toBeGreaterThanOrEqual(1000)
 })
+
+test('a node that has no other member is well after a stall: no answer could ever heal it (seed 1)', () => {
+  const { world, hosts } = formed(2, { seed: 1 })
+  const [stays, goes] = [nth(hosts, 0), nth(hosts, 1)]
+  const scoreAfterStall = (): number => {
+    world.stall(stays, 5000)
+    world.run(6000)
+    return viewOf(world, stays).health
+  }
+  world.crash(goes)
+  world.run(5000)
+  expect(scoreAfterStall()).toBeGreaterThan(0)
+  world.tell(stays, { kind: 'ban', hostId: goes.hostId, as: 'left' })
+  expect(viewOf(world, stays).health).toBe(0)
+  expect(scoreAfterStall()).toBe(0)
+})

@@ -38,6 +38,10 @@ export class Health {
     this.move(this.current - 1)
   }
 
+  reset(): void {
+    this.move(0)
+  }
+
   /** Factor on probe time-outs and on the pace of the round robin. */
   get stretch(): number {
     return 1 + this.current
