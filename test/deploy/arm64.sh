@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 patience=300
 for_arm() { sed 's/x64/arm64/; s/amd64/arm64/' <<<"$1"; }
-unpacked() { in=/release on "$1" "$(for_arm "$(said docs/install.md 'tar -xzf')"); $(for_arm "$(said docs/install.md 'ln -s')")"; }
+unpacked() { in=/release on "$1" "$(for_arm "$(said docs/install.md 'tar -xzf murmur-0.1.0-linux-x64.tar')"); $(for_arm "$(said docs/install.md 'ln -sf /opt/murmur-0.1.0-linux-x64/')")"; }
 
 hosts debian:bookworm-slim --interactive --init
 unpacked 1
