@@ -142,3 +142,11 @@ test('promises whose writing failed are those of the store, whether it has them 
   expect(held.within(ALL)).toEqual((await new VersionedStore(storage).boundsNow()).within(ALL))
   expect(held.at(part.from).promise).toBe(30)
 })
+
+test('a mark below the floor is held once its bid is, so that a copy of it ends', async () => {
+  const bid = { lock: LOCK, token: 3, stamp: { millis: 30, counter: 0, hostId: HOST } }
+  const { versions } = await replica()
+  await versions.mergeRun([row(5, null, { bid })])
+  expect(await versions.holds([row(5, null, { bid })])).toBe(true)
+  expect(await versions.holds([row(5, null)])).toBe(true)
+})

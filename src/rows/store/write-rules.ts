@@ -16,6 +16,7 @@ import { compareBytes } from '../../base/byte-order.js'
 import type { Millis } from '../../base/machine.js'
 import { bidIn, bidOf, isWritten, joined, refusal, shownBy, withBid } from './guard.js'
 import {
+  compareVersions,
   isPlain,
   isPlainMark,
   millisIn,
@@ -79,7 +80,7 @@ export function decideWrite(
   const older = isMark || held === undefined ? undefined : readVersion(held)
   if (older !== undefined && isWritten(older)) return { result: taken, value: both }
   const left = isMark ? forgotten(both) : withBidOf(value, held)
-  const change = left === (held ?? null) ? {} : { value: left }
+  const change = compareVersions(left, held ?? null) === 0 ? {} : { value: left }
   return { result: isMark ? taken : { kind: 'gone' }, ...change }
 }
 // ANCHOR_END: judge
