@@ -70,8 +70,8 @@ export class MemoryStorage implements Storage {
     const place = this.find(key)
     const held = this.entries[place]
     const there = held !== undefined && compareBytes(held.key, key) === 0 ? 1 : 0
-    // Copies: whoever wrote may go on using its bytes.
-    const fresh = value === null ? [] : [{ key: key.slice(), value: value.slice() }]
+    // Copies: whoever wrote may go on using its bytes. The `slice` of a Buffer would share them.
+    const fresh = value === null ? [] : [{ key: new Uint8Array(key), value: new Uint8Array(value) }]
     this.entries.splice(place, there, ...fresh)
   }
 

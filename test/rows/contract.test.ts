@@ -178,3 +178,11 @@ describe('of an engine', () => {
     expect(await failed(() => new ShortKeys(), 256)).toContain('takes a key of 256 bytes')
   })
 })
+
+test('the store in memory keeps what it was given, also if the writer uses its Buffer again', async () => {
+  const storage = new MemoryStorage()
+  const bytes = Buffer.from('a')
+  await storage.write([{ key: bytes, value: bytes }])
+  bytes.write('b')
+  expect([...((await storage.get(Buffer.from('a'))) ?? [])]).toEqual([0x61])
+})
