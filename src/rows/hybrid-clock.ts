@@ -43,14 +43,21 @@ export class HybridClock {
     return { millis, counter }
   }
 
+  /** The present time by this clock, which no node with the same wall clock finds too far ahead. */
+  present(wall: Millis): Moment {
+    this.comeBack(wall)
+    return later(this.moment, { millis: Math.floor(wall), counter: 0 })
+  }
+
   /**
-   * A stamp later than all that the clock gave or saw.
+   * A stamp later than all that the clock gave or saw, except what is too far ahead by now.
    *
    * @param wall epoch milliseconds
    * @param seen the latest stamp that the client has seen; it must not be too far ahead
    */
   next(wall: Millis, seen: Moment = NO_MOMENT): Stamp {
     assert(!isTooFarAhead(seen, wall), 'a session has seen what can be followed')
+    this.comeBack(wall)
     const least = following(later(this.last, seen))
     const now = { millis: Math.floor(wall), counter: 0 }
     this.last = compareMoments(now, least) > 0 ? now : least
@@ -72,8 +79,18 @@ export class HybridClock {
   /** Follows a stamp of another node. @returns false: the stamp is too far ahead to be followed */
   saw(moment: Moment, wall: Millis): boolean {
     if (isTooFarAhead(moment, wall)) return false
+    this.comeBack(wall)
     this.last = later(this.last, moment)
     return true
+  }
+
+  /**
+   * Forgets a time that is too far ahead since the wall clock was corrected. Nobody would follow stamps of that time, and the
+   * clients that were told them could not write any more.
+   */
+  private comeBack(wall: Millis): void {
+    // A full counter carries into a millisecond that the wall clock has not allowed yet.
+    if (isTooFarAhead(this.last, wall + 1)) this.last = NO_MOMENT
   }
 }
 

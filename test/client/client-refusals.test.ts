@@ -125,3 +125,16 @@ test('whoever stops following at a gap leaves no stream open', async () => {
   await events.return(undefined)
   expect(open).toBe(0)
 })
+
+test('a stamp from a time when the clocks were far ahead keeps a client from one write only', async () => {
+  const fetch = (url: string | URL | Request): Promise<Response> => {
+    const { pathname, searchParams } = new URL(url instanceof Request ? url.url : url)
+    if (pathname === '/v1/gossip') return Promise.resolve(json(200, gossipOf(1, 0)))
+    const error = { code: 'kv.clock', message: 'It is ahead.', next: 'Set the clocks.' }
+    return Promise.resolve(searchParams.has('seen') ? json(409, { error }) : json(200, row))
+  }
+  const client = new Client({ agents: ['127.0.0.1:1'], fetch })
+  await client.put('k', 'x', 'v')
+  await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'kv.clock' })
+  expect(await client.put('k', 'x', 'v')).toMatchObject(row)
+})

@@ -7,7 +7,7 @@ import { machineClock } from '../../src/agent/system/clock.js'
 import { labelOf } from '../../src/cluster/record/record.js'
 import { placesOf } from '../../src/cluster/plan/places.js'
 import { network } from '../../src/ring/replication.js'
-import { NO_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { compareMoments, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { NodeSight } from '../../src/rows/node-sight.js'
 import { Coordinator, type CoordinatorEffect } from '../../src/rows/requests/coordinator.js'
@@ -247,4 +247,25 @@ test('the replicas of a row are shown by the deadline, though the disk of the ag
   })
   await time.until(() => silent !== undefined, time.now + 2100)
   expect(silent).toEqual([idOf('n1')])
+})
+
+test('once a clock that was a day ahead is corrected, what clients are told to have seen is taken', async () => {
+  const { kv, node } = agent(withKeyspace(founders('n1'), 1), nobody)
+  const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
+  const right = node.time
+  node.time = (now) => right(now) + 86_400_000
+  const early = await kv.put(put, 1000)
+  node.time = right
+  const stamp = early.kind === 'ended' ? early.stamp : undefined
+  for (const seen of [kv.followed(stamp ?? NO_MOMENT), kv.present])
+    expect(told(await kv.put({ ...put, seen }, 1000))).toBe('written')
+  // Other rows are stamped by the right time again, and the one of that day is still overwritten.
+  const pear = await kv.put({ ...put, key: encodeUtf8('pear') }, 1000)
+  const again = await kv.put(put, 1000)
+  const [other, same] = [pear, again].map((each) =>
+    each.kind === 'ended' ? each.stamp : undefined,
+  )
+  expect(other?.millis).toBeLessThan(right(machineClock.now()) + 1000)
+  expect(compareMoments(same ?? NO_MOMENT, stamp ?? NO_MOMENT)).toBeGreaterThan(0)
+  kv.close()
 })

@@ -217,8 +217,13 @@ function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | un
 function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpAnswer {
   if (wrote.kind === 'busy') return BUSY
   if (wrote.kind === 'too far ahead') {
-    const message = 'The stamp in `seen` is more than an hour ahead of this node.'
-    return refuse(409, 'kv.clock', message, 'Set the clocks of the nodes.')
+    const message = `The stamp in ${asked.again ? '`stamp` or `seen`' : '`seen`'} is more than an hour ahead of this node.`
+    return refuse(
+      409,
+      'kv.clock',
+      message,
+      'Set the clocks of the nodes. If they are right by now, write again without that stamp.',
+    )
   }
   const { outcome, stamp: tried } = wrote
   if (outcome.kind !== 'written') return failed(outcome, asked, key, kv.record, tried)

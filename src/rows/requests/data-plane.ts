@@ -161,6 +161,11 @@ export abstract class Plane<Caller, Effect> {
     return this.clock.moment
   }
 
+  /** The present time by the clock that stamps writes. */
+  present(now: Millis): Moment {
+    return this.clock.present(this.wall.at(now))
+  }
+
   /** Operations under way. */
   get busy(): number {
     return this.operations.size

@@ -7,7 +7,7 @@ import type { Address, Millis, Ticket } from '../../base/machine.js'
 import type { Outcome } from './coordinator.js'
 import { DataPlane, toldOf } from './data-plane.js'
 import type { PlaneEffect, Put, Serial, StartedRequest } from './data-plane.js'
-import { isTooFarAhead, LAST_MOMENT, later, type Moment } from '../hybrid-clock.js'
+import { isTooFarAhead, LAST_MOMENT, type Moment } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { tookWrite } from './misses.js'
 import type { NodeSight } from '../node-sight.js'
@@ -167,13 +167,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** The stamp after which a session writes that has read `stamp`: the clock's, where `stamp` is too far ahead. */
   followed(stamp: Moment): Moment {
     const isAhead = isTooFarAhead(stamp, this.parts.sight.time(this.time.now()))
-    return isAhead ? this.plane.moment : stamp
+    return isAhead ? this.present : stamp
   }
 
   /** The present time by the clock that stamps writes. */
   get present(): Moment {
-    const millis = Math.floor(this.parts.sight.time(this.time.now()))
-    return later(this.plane.moment, { millis, counter: 0 })
+    return this.plane.present(this.time.now())
   }
 
   /** @param tried the write as it is stamped, where replicas may have it already */
