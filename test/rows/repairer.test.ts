@@ -6,6 +6,7 @@ import type { NodeSight } from '../../src/rows/node-sight.js'
 import { readQuestion, repairAnswerBytes } from '../../src/rows/repair/question.js'
 import type { Question, RepairAnswer } from '../../src/rows/repair/question.js'
 import { Repairer } from '../../src/rows/repair/repairer.js'
+import { NO_ROWS } from '../../src/rows/repair/sketch.js'
 import { BoundsMap } from '../../src/rows/store/bounds.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
@@ -19,16 +20,22 @@ async function piecesAfter(
   minutes: number,
   n3: (time: VirtualTime, question: Question) => Promise<void>,
   isBehind = (): boolean => false,
+  away?: string,
 ): Promise<number> {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
-  const answer = ({ request }: Question): RepairAnswer =>
-    request.kind === 'promise' ? { kind: 'sketches', life: 1, sketches: [] } : { kind: 'raised' }
+  // The replica that is left lacks a row.
+  const sketchesOf = (to: string) =>
+    away === undefined ? [] : [to === idOf('n3') ? NO_ROWS : { ...NO_ROWS, entries: 1 }]
+  const answer = ({ request, to }: Question): RepairAnswer =>
+    request.kind === 'promise'
+      ? { kind: 'sketches', life: 1, sketches: sketchesOf(to) }
+      : { kind: 'raised' }
   const sight: Partial<NodeSight> = {
     ...{ self: idOf('n1'), trusted: true, record, epoch: record.epoch },
     time: (now) => now + START,
     isBehind: (hostId) => hostId === idOf('n3') && isBehind(),
-    isPresent: () => true,
+    isPresent: (hostId) => hostId !== away,
     addressOf: (hostId) => hostId,
     said: () => new Map(),
   }
@@ -76,4 +83,11 @@ test('a replica that missed rows without hints until its return is proved in min
   await piecesAfter(10, n3, () => promises.every((promise) => promise < START))
   expect(Math.max(...promises)).toBeGreaterThan(START)
   expect(Math.max(...promises)).toBeLessThan(START + 180_000)
+})
+
+test('pieces whose outlines fit into no answer are halved, also while another replica is away', async () => {
+  const whole = await piecesAfter(0.1, () => Promise.resolve())
+  const n3 = (_: VirtualTime, { request }: Question): Promise<void> =>
+    request.kind === 'outline' ? Promise.reject(new Error('too long')) : Promise.resolve()
+  expect(await piecesAfter(0.1, n3, undefined, idOf('n2'))).toBeGreaterThan(whole)
 })

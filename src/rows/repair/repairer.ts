@@ -259,10 +259,14 @@ export class Repairer implements Proving {
     const isThere = (hostId: HostId): boolean => hostId === sight.self || sight.isPresent(hostId)
     const isWhole = result.compared.length === piece.replicas.length
     if (isWhole) this.rota.answered(piece.replicas, now)
-    if (!isWhole && piece.replicas.every(isThere)) {
+    const refused = result.refused.filter(isThere)
+    // While a replica is away, a store of its own gives no answer at all: only one that stopped answering tells of a failure.
+    const hasStopped = (hostId: HostId): boolean =>
+      isThere(hostId) && !result.compared.includes(hostId) && !refused.includes(hostId)
+    if (!isWhole && (piece.replicas.every(isThere) || piece.replicas.some(hasStopped))) {
       this.rest = this.times.look
       const isSlow = this.time.now() - begun >= PATIENCE / 2
-      this.rota.failed(piece, now, isSlow ? [] : result.refused)
+      this.rota.failed(piece, now, isSlow ? [] : refused)
     } else {
       const isHeld = isWhole && this.unclean.length > 0
       this.rota.ended(piece, { isWhole, isEqual: result.equal, isHeld }, now)
