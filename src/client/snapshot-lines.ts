@@ -18,8 +18,11 @@ const head = v.looseObject({
   config: v.record(v.string(), v.string()),
 })
 
-/** The last line of a whole one, or why it ends before. */
-const end = v.union([v.strictObject({ rows: v.number() }), v.strictObject({ error: v.string() })])
+/** The last line of a whole one, or why it ends before. `short`: further keyspaces as in the head, found by their damaged rows. */
+const end = v.union([
+  v.strictObject({ rows: v.number(), short: v.optional(v.array(v.string())) }),
+  v.strictObject({ error: v.string() }),
+])
 
 const row = v.union([
   v.strictTuple([v.string(), v.string(), v.string()]),

@@ -118,6 +118,7 @@ export class RowServices {
     this.cleaner = new Cleaner({
       ...common,
       versions: parts.handingOver ?? versions,
+      isRead: () => this.snapshots.isRead,
       onCleaned: (epoch) =>
         command({ kind: 'publish', key: CLEANED_FACT, value: factBytes(epoch) }),
     })

@@ -234,4 +234,13 @@ test('whoever restores what was saved with --partial is told that rows may be mi
   expect(await command('snapshot', 'restore', 'partial.snapshot')).toBe(
     '0 rows written.\nThe snapshot is partial: rows of empty, shop may be missing.\n',
   )
+  // Damaged rows are found after the first line was written.
+  const whole = JSON.stringify({ ...head, ...rest, short: [] })
+  writeFileSync(
+    join(folder, 'damaged.snapshot'),
+    gzipSync(`${whole}\n {"rows":0,"short":["shop"]}\n`),
+  )
+  expect(await command('snapshot', 'restore', 'damaged.snapshot')).toContain('shop may be missing')
+  const { world } = await called('snapshot', 'list', 'damaged.snapshot', '--json')
+  expect(JSON.parse(world.out.text)).toMatchObject([{ short: ['shop'] }])
 })

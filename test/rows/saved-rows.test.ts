@@ -1,12 +1,14 @@
 /** Which rows a snapshot has: all that a majority acknowledged, and none that all knew to be deleted. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { serveSnapshot } from '../../src/agent/api/snapshot.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { known } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { labelOf } from '../../src/cluster/record/record.js'
+import { MIN_TOKEN } from '../../src/ring/token.js'
 import { addressedBytes, unpacked } from '../../src/rows/copying/copy-bytes.js'
+import { Cleaner } from '../../src/rows/copying/cleaner.js'
 import { Snapshots } from '../../src/rows/copying/snapshots.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { NodeSight } from '../../src/rows/node-sight.js'
@@ -16,6 +18,7 @@ import { DamagedRow, type Entry, type Span } from '../../src/rows/storage.js'
 import { NO_BOUNDS, raised } from '../../src/rows/store/bounds.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { VirtualTime } from '../virtual-time.js'
 
 const sealed = withKeyspace(founders('n1', 'n2', 'n3'))
 const SHOP = labelOf(known(sealed.record.keyspaces[0], 'a keyspace'))
@@ -101,6 +104,7 @@ test('a row that one node cannot read is saved from the others', async () => {
   expect(await saved(stores)).toEqual(['abcd', '{"rows":4}'])
   stores[2].bad = undefined
   stores[0].bad = row('c').key
+  expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4}'])
   expect(await saved(stores)).toEqual(['abcd', '{"rows":4}'])
 })
 
@@ -111,10 +115,10 @@ test('where too few can read a row, only --partial saves the others', async () =
   expect(end).toMatch(
     /"error":"a row of shop.* is damaged on n1, .* --partial saves the other rows"/,
   )
-  expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4}'])
+  expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4,"short":["shop"]}'])
   stores[1].bad = row('b').key
   expect((await saved(stores))[1]).toContain('error')
-  expect(await saved(stores, true)).toEqual(['acd', '{"rows":3}'])
+  expect(await saved(stores, true)).toEqual(['acd', '{"rows":3,"short":["shop"]}'])
 })
 
 test('a row that was deleted, as all know, is not saved from an earlier copy of a disk', async () => {
@@ -158,4 +162,54 @@ test('an agent of a released build gets rows alone, and gives them', async () =>
   expect(found.sort()).toEqual([row('a').key.join(), row('b').key.join()].sort())
   await stores[2].write([row('c')])
   expect(await saved(stores, false, snapshotsOf(stores, true))).toEqual(['abc', '{"rows":3}'])
+})
+
+test('rows that have moved away stay until the snapshot has them, for an engine reads no single moment', async () => {
+  const [storage] = await threeOf('abcdefgh')
+  const node = { records: [sealed], trusted: true, isPresent: () => true, time: () => 0 }
+  const self = idOf('n1')
+  const sight = new NodeSight({ ...node, addressOf: () => 'there' }, self, 'dc1')
+  const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
+  const parts = { storage, versions: storage.versions, rpc, pace, sight }
+  const snapshots = new Snapshots(parts)
+  const time = new VirtualTime()
+  const cleaner = new Cleaner({ ...parts, time: time.clock(), isRead: () => snapshots.isRead })
+  const { epoch } = sealed.record
+  // The new owner was read before it had any row.
+  const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+  const spares = [{ keyspace: SHOP, range, owners: [idOf('n2')] }]
+  const found: Entry[] = []
+  for await (const entry of snapshots.rowsOf([self])) {
+    if (found.push(entry) > 1) continue
+    cleaner.begin({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
+    await time.until(() => cleaner.cleaned === epoch || time.now > 20_000, 60_000)
+  }
+  expect(found).toHaveLength(8)
+  await time.until(() => cleaner.cleaned === epoch, 60_000)
+  expect(cleaner.counts.dropped).toBe(8)
+})
+
+test('an agent that reads only deleted rows for minutes is not silent', async () => {
+  const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
+  const stores = await threeOf('')
+  const marks = Array.from({ length: 40 }, (_, i) =>
+    rowEntry({ keyspace: SHOP, key: encodeUtf8(`${i}`), value: null, stamp }),
+  )
+  await stores[0].write(marks)
+  let now = 0
+  stores[0].onRow = () => Promise.resolve(void (now += 3000))
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
+  const snapshots = snapshotsOf(stores)
+  const sources = { snapshots, record: () => sealed, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as ApiSources, false)
+  let [text, heard, longest] = ['', 0, 0]
+  for await (const piece of body as AsyncIterable<Uint8Array>) {
+    text += Buffer.from(piece).toString()
+    longest = Math.max(longest, now - heard)
+    heard = now
+  }
+  clock.mockRestore()
+  expect(longest).toBeLessThan(30_000)
+  const lines = text.trimEnd().split('\n')
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
 })

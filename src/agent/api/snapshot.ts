@@ -8,7 +8,7 @@ import type { Entry } from '../../rows/storage.js'
 import { keptIn } from '../../cluster/changes/copy-fact.js'
 import { keyspaceLabelled, nameIn, type RingRecord } from '../../cluster/record/record.js'
 import { factorText, type Replication } from '../../ring/replication.js'
-import { wallTime } from '../system/clock.js'
+import { monotonic, wallTime } from '../system/clock.js'
 import { PIECE, textOf } from './kv.js'
 import { refuse, ringless } from './refusal.js'
 import type { ApiSources } from './sources.js'
@@ -17,7 +17,10 @@ import { HttpAnswer } from './answer.js'
 /** Keeps a byte order mark at the beginning of a key: without it this would be the key of another row. */
 const KEY = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** @param partial whether rows may be missing because nodes are away */
+/** Milliseconds after which something is sent, though only deleted rows were read: a silent agent counts as gone. */
+const QUIET = 10_000
+
+/** @param partial whether rows may be missing because nodes are away, or have damaged them */
 export function serveSnapshot(sources: ApiSources, partial: boolean): HttpAnswer {
   const { snapshots } = sources
   const record = sources.record()?.record
@@ -36,7 +39,9 @@ export function serveSnapshot(sources: ApiSources, partial: boolean): HttpAnswer
     const next = 'Start what is down, or save what there is with --partial.'
     return refuse(503, 'snapshot.partial', message, next)
   }
-  const rows = snapshots?.rowsOf(there, partial) ?? []
+  /** The labels of keyspaces with a row that too few nodes can read. */
+  const damaged = new Set<string>()
+  const rows = snapshots?.rowsOf(there, partial ? (label) => damaged.add(label) : undefined) ?? []
   const head = {
     snapshot: 1,
     cluster: sources.view().cluster,
@@ -51,7 +56,7 @@ export function serveSnapshot(sources: ApiSources, partial: boolean): HttpAnswer
     }),
     config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
   }
-  return new HttpAnswer(200, piecesOf(head, rows, record), {
+  return new HttpAnswer(200, piecesOf(head, rows, record, damaged), {
     'content-type': 'application/x-ndjson',
   })
 }
@@ -73,21 +78,27 @@ async function* piecesOf(
   head: object,
   rows: AsyncIterable<Entry> | readonly Entry[],
   record: RingRecord,
+  damaged: ReadonlySet<string>,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
   let text = `${JSON.stringify(head)}\n`
   let count = 0
+  let sentAt = monotonic()
   try {
     for await (const entry of rows) {
       const line = lineOf(entry, record)
-      if (line === undefined) continue
-      count++
-      text += line
-      if (text.length < PIECE) continue
-      yield utf8.encode(text)
+      if (line !== undefined) {
+        count++
+        text += line
+      }
+      if (text.length < PIECE && monotonic() - sentAt < QUIET) continue
+      // A line of JSON may begin with spaces.
+      yield utf8.encode(text || ' ')
       text = ''
+      sentAt = monotonic()
     }
-    text += `${JSON.stringify({ rows: count })}\n`
+    const short = [...damaged].flatMap((label) => keyspaceLabelled(record, label)?.name ?? [])
+    text += `${JSON.stringify({ rows: count, ...(short.length > 0 && { short }) })}\n`
   } catch (error) {
     text += `${JSON.stringify({ error: error instanceof Error ? error.message : String(error) })}\n`
   }

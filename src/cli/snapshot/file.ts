@@ -27,6 +27,8 @@ export interface Snapshot {
   readonly head: SnapshotHead
   /** The rows, ordered by keyspace. Throws at the end where the file is not whole. */
   readonly rows: AsyncGenerator<SavedRow, void, undefined>
+  /** The keyspaces of which rows may be missing: all of them once the rows were read. */
+  readonly short: ReadonlySet<string>
 }
 
 /** The first line of a newer format: the number of the present one is 1. */
@@ -46,7 +48,8 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
         : `${file} is no snapshot: \`murmur snapshot save\` makes one.`,
     )
   }
-  return { head: read.output, rows: rowsIn(file, lines) }
+  const short = new Set(read.output.short)
+  return { head: read.output, rows: rowsIn(file, lines, short), short }
 }
 
 /**
@@ -64,9 +67,11 @@ export async function refuseDamaged(file: string, { cwd }: CommandContext): Prom
   }
 }
 
+/** @param short is given the keyspaces that the last line names */
 async function* rowsIn(
   file: string,
   lines: AsyncGenerator<string, void, undefined>,
+  short: Set<string>,
 ): AsyncGenerator<SavedRow, void, undefined> {
   let count = 0
   for await (const line of lines) {
@@ -79,8 +84,9 @@ async function* rowsIn(
       continue
     }
     const last = v.safeParse(snapshotLines.end, json)
-    if (last.success && 'rows' in last.output && last.output.rows === count) return
-    break
+    if (!last.success || !('rows' in last.output) || last.output.rows !== count) break
+    for (const name of last.output.short ?? []) short.add(name)
+    return
   }
   throw new CommandFailure(`${file} is not whole: it ends after ${count} rows. Take another one.`)
 }

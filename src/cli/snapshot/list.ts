@@ -40,12 +40,12 @@ export async function listSnapshots(
 }
 
 async function look(file: string, context: CommandContext): Promise<ListedSnapshot> {
-  const { head, rows } = await openSnapshot(file, context)
+  const { head, rows, short } = await openSnapshot(file, context)
   const counts = new Map(head.keyspaces.map(({ name }) => [name, 0]))
   for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
-  const { cluster, at, members, away, short } = head
+  const { cluster, at, members, away } = head
   const keyspaces = [...counts].map(([name, count]) => ({ name, rows: count }))
-  return { file, cluster, at, members, away, short, keyspaces }
+  return { file, cluster, at, members, away, short: [...short], keyspaces }
 }
 
 function table(listed: readonly ListedSnapshot[]): string[][] {

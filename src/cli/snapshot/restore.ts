@@ -22,7 +22,7 @@ export async function restoreSnapshot(
   context: CommandContext,
 ): Promise<void> {
   await refuseDamaged(file, context)
-  const { head, rows } = await openSnapshot(file, context)
+  const { head, rows, short: partial } = await openSnapshot(file, context)
   const names = head.keyspaces.map(({ name }) => name)
   const { keyspace } = options
   if (keyspace !== undefined && !names.includes(keyspace))
@@ -40,7 +40,7 @@ export async function restoreSnapshot(
     for (const each of sums.failed) failed.push(each)
   }
   const said = changes.map(({ says }) => says)
-  const short = head.short.filter((name) => (keyspace ?? name) === name)
+  const short = [...partial].filter((name) => (keyspace ?? name) === name)
   const missing =
     short.length === 0
       ? []

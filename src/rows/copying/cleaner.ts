@@ -29,6 +29,8 @@ export interface CleanerParts extends Omit<CopyParts, 'versions'> {
   readonly versions: Pick<VersionedStore, 'bind' | 'boundsNow' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
+  /** Whether a snapshot is being read here. Its scan may not see one moment, and the owners may have been read already. */
+  readonly isRead?: () => boolean
   /** Told when all such rows are with their owners, and deleted here. */
   readonly onCleaned?: (epoch: number) => void
 }
@@ -82,7 +84,7 @@ export class Cleaner {
       for (const span of spansOf(keyspace, range)) await this.clearSpan(span, owners, may)
       return true
     } catch {
-      // An owner is away, or a disk is full: the range is tried again.
+      // An owner is away, a disk is full, or a snapshot is being read: the range is tried again.
       return false
     }
   }
@@ -99,6 +101,7 @@ export class Cleaner {
     for await (const batch of this.parts.storage.scan(span)) {
       const last = batch[batch.length - 1]
       if (last === undefined || !may()) return
+      if (this.parts.isRead?.() === true) throw new Error('a snapshot needs these rows')
       await this.parts.pace.take(sizeOf(batch))
       const next = behind(span, last.key).from
       for (const owner of owners) await this.hand({ from, to: next }, batch, owner, may)
@@ -139,7 +142,7 @@ export class Cleaner {
   /**
    * Deletes the rows of keyspaces that are not in the record, and their bounds: nobody owns them.
    *
-   * @returns false: the store has failed, and this is to be tried again
+   * @returns false: the store has failed or a snapshot is being read, and this is to be tried again
    */
   private async dropForeign(known: ReadonlySet<string>, may: () => boolean): Promise<boolean> {
     try {

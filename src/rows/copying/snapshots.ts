@@ -62,13 +62,23 @@ export interface Holders {
 /** A node that waits for its pace is not silent. */
 const ALIVE: SnapshotPart = { floors: [], damaged: [], rows: [] }
 
+/** Takes the label of a keyspace of which a row may be missing. */
+type Partly = (keyspace: string) => void
+
 type Sources = ReadonlyMap<HostId, SnapshotSource>
 
 export class Snapshots implements Pick<Service, 'stream'> {
   private readonly parts: SnapshotParts
+  /** Snapshots that read the rows of this node now. */
+  private readers = 0
 
   constructor(parts: SnapshotParts) {
     this.parts = parts
+  }
+
+  /** Whether the rows of this node are being read for a snapshot. */
+  get isRead(): boolean {
+    return this.readers > 0
   }
 
   /** The rows of this node. A stream that broke off is not resumed: it would go on with a newer snapshot. */
@@ -91,10 +101,10 @@ export class Snapshots implements Pick<Service, 'stream'> {
   /**
    * The newest version of each row of some members, tombstones included.
    *
-   * @param partial whether rows may be missing that too few members can read
+   * @param partial is told the keyspace of each row that too few members can read. Absent: none may be missing
    * @throws {Error} where a member breaks off, or such a row is not to be missing
    */
-  async *rowsOf(hostIds: readonly HostId[], partial = false): AsyncGenerator<Entry, void> {
+  async *rowsOf(hostIds: readonly HostId[], partial?: Partly): AsyncGenerator<Entry, void> {
     const { self } = this.parts.sight
     const sources = new Map(
       hostIds.map((hostId) => {
@@ -104,11 +114,11 @@ export class Snapshots implements Pick<Service, 'stream'> {
     )
     const all = [...sources.values()]
     for await (const entry of newestOf(all.map((source) => source.batches()))) {
-      if (!partial) this.check(sources, entry.key)
+      this.check(sources, partial, entry.key)
       if (!this.isGone(entry, sources)) yield entry
       for (const source of all) source.pass(entry.key)
     }
-    if (!partial) this.check(sources)
+    this.check(sources, partial)
   }
 
   /**
@@ -134,16 +144,18 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   /** @throws {Error} where rows up to a key cannot be read by so many replicas that a write may be missing */
-  private check(sources: Sources, upTo?: Uint8Array): void {
+  private check(sources: Sources, partial?: Partly, upTo?: Uint8Array): void {
     for (const [hostId, source] of sources)
       for (const key of source.damagedTo(upTo)) {
         const replicas = this.replicasOf(key)
         const intact = replicas.filter((id) => sources.get(id)?.isDamaged(key) === false)
         if (intact.length + majority(replicas.length) > replicas.length) continue
-        const name = this.parts.sight.nameOf(hostId)
-        throw new Error(
-          `a row of ${keyspaceIn(key)} is damaged on ${name}, and too few others have it; --partial saves the other rows`,
-        )
+        const keyspace = keyspaceIn(key) ?? ''
+        if (partial === undefined)
+          throw new Error(
+            `a row of ${keyspace} is damaged on ${this.parts.sight.nameOf(hostId)}, and too few others have it; --partial saves the other rows`,
+          )
+        partial(keyspace)
       }
   }
 
@@ -164,8 +176,17 @@ export class Snapshots implements Pick<Service, 'stream'> {
     return places?.reads.members.map(({ id }) => id) ?? []
   }
 
-  /** The rows of this node, with the floors that held from the beginning until they were read. */
   private async *own(): AsyncGenerator<SnapshotPart, void> {
+    this.readers++
+    try {
+      yield* this.scanned()
+    } finally {
+      this.readers--
+    }
+  }
+
+  /** The rows of this node, with the floors that held from the beginning until they were read. */
+  private async *scanned(): AsyncGenerator<SnapshotPart, void> {
     const { storage, versions, pace } = this.parts
     let floors = await versions.boundsNow()
     let { from } = ALL_ROWS
