@@ -171,9 +171,26 @@ export class Requests {
     // What is so already does not stay so if a pending request changes it.
     const isSure = ![...this.open, ...this.all].some((other) => isAboutSame(other.wish, wish))
     if (seen.kind === 'refused' || (seen.kind === 'void' && isSure)) return seen
+    // It would be decided as void while the other one waits, and that one would then come true.
+    if (seen.kind === 'void')
+      for (const other of this.all)
+        if (this.isTakenBackBy(other, wish, current)) this.cancel(other.id, record, now)
     const intents = meaningOf(wish, record).map((it) => intentOf(this.self, record.epoch, time, it))
     for (const intent of intents) this.add(intent, now)
     return { intents }
+  }
+
+  /** Whether a wish for a keyspace as it is takes back a pending request that may be decided after it. */
+  private isTakenBackBy(
+    { author, wish }: Intent,
+    later: RingChange,
+    current: EncodedRecord,
+  ): boolean {
+    if (!isAboutSame(wish, later)) return false
+    // Those of this agent end in `add`.
+    if (later.kind === 'alter') return wish.kind === 'alter' && author !== this.self
+    const isUnmade = later.kind === 'drop' && wish.kind === 'create'
+    return isUnmade && preview(current, wish, this.self).kind === 'waits'
   }
 
   /** Whether this agent takes a further request: one fact, of VALUE_MAX bytes, carries them all. */
