@@ -1,15 +1,16 @@
 /**
  * The nodes that also need the writes while several changes of the ring are under way. As in Cassandra, each change is
  * applied alone to the ring without all nodes that leave. A leave only makes the ranges of others grow, and a join only
- * makes them shrink, so the union of the results is enough whatever change ends first. Source:
+ * makes them shrink, so the union of the results is enough whatever change ends first. A move does both, so beside
+ * another change its old tokens count as left too. Source:
  * org.apache.cassandra.locator.TokenMetadata.calculatePendingRanges; CASSANDRA-14802 for replacements.
  */
 import { at } from '../base/assert.js'
 import type { Member } from './member.js'
 import { Placement } from './placement.js'
 import { holds, type Range } from './range.js'
-import { changed, type PendingChange } from './ring.js'
-import { distinctTokens, type Token } from './token.js'
+import { changed, type PendingChange, type Ring } from './ring.js'
+import { distinctTokens, textOf, type Token } from './token.js'
 import { transfer } from './transfer.js'
 
 export interface Pending {
@@ -23,7 +24,11 @@ export function pendingRanges(now: Placement, changes: readonly PendingChange[])
   const leaves = changes.filter(({ kind }) => kind === 'leave')
   const left = leaves.reduce(changed, now.ring)
   const others = changes.filter(({ kind }) => kind !== 'leave')
-  const imagined = [left, ...others.map((change) => changed(left, change))]
+  const alone = (change: PendingChange): Ring[] => {
+    const sparse = others.filter((other) => other !== change).reduce(lifted, left)
+    return sparse === left ? [changed(left, change)] : [sparse, changed(sparse, change)]
+  }
+  const imagined = [left, ...others.flatMap(alone)]
   const gained = new Map<string, { member: Member; ranges: Range[] }>()
   for (const ring of imagined)
     for (const { target, range } of transfer(now, new Placement(ring, now.replication))) {
@@ -33,6 +38,14 @@ export function pendingRanges(now: Placement, changes: readonly PendingChange[])
     }
   const sorted = [...gained.values()].sort((a, b) => (a.member.id < b.member.id ? -1 : 1))
   return sorted.map(({ member, ranges }) => ({ member, ranges: unionOf(ranges) }))
+}
+
+/** The ring without the tokens that a move gives up. */
+function lifted(ring: Ring, change: PendingChange): Ring {
+  if (change.kind !== 'move') return ring
+  const after = new Set(change.tokens.map(textOf))
+  const tokens = ring.tokensOf(change.id).filter((token) => after.has(textOf(token)))
+  return changed(ring, { ...change, tokens })
 }
 
 /** The members that a write must go to: the present replicas, and those with a pending range that has the token. */

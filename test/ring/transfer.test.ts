@@ -203,6 +203,26 @@ describe('pending ranges', () => {
     }
   })
 
+  test('have every replica that there is once some of the changes have ended', () => {
+    const ring = Ring.of([10, 20, 30, 40].map((own) => claimOf({ node: `n${own}`, token: own })))
+    const changes: PendingChange[] = [
+      { kind: 'move', id: 'n10', tokens: [token(35)] },
+      { kind: 'move', id: 'n20', tokens: [token(37)] },
+      join({ node: 'n25', token: 25 }),
+    ]
+    for (const rf of [1, 2]) {
+      const now = new Placement(ring, simple(rf))
+      const pending = pendingRanges(now, changes)
+      for (let ended = 0; ended < 2 ** changes.length; ended++) {
+        const then = changes.filter((_, i) => (ended >> i) & 1).reduce(changed, ring)
+        for (const probe of probes(ring, then))
+          expect(writeReplicas(now, pending, probe)).toEqual(
+            expect.arrayContaining(new Placement(then, simple(rf)).replicasOf(probe)),
+          )
+      }
+    }
+  })
+
   test.each(vectors.pending_ranges)('$name (PendingRangesTest)', (one) => {
     const ring = Ring.of(one.ring.map(claimOf))
     const changes: PendingChange[] = [
