@@ -1,4 +1,5 @@
 /** Warnings for placements that are allowed but unwise, each in one sentence with a figure. */
+import { weightOf } from './member.js'
 import { groupsOf, ownershipOf, type RackShare } from './ownership.js'
 import { placeOf, type Placement } from './placement.js'
 import { factorsOf } from './replication.js'
@@ -50,27 +51,41 @@ function fewRacks(dc: string, racks: number, copies: number): Warning {
   return { kind: 'few-racks', about: dc, says }
 }
 
-/** Racks with so few nodes that each owns more than the nodes of other racks, because all racks hold equally many copies. */
+/** Racks whose nodes own more than those of another: mostly they are fewer, and all racks hold equally many copies. */
 function smallRacks(racks: readonly RackShare[]): Warning[] {
-  const least = Math.min(...racks.map(({ mean }) => mean))
+  const { mean: least, rack: lightest } = racks.reduce((a, b) => (b.mean < a.mean ? b : a))
   return racks
     .filter(({ mean }) => mean > least * HOT)
     .map(({ dc, rack, nodes, mean }) => {
       const times = (mean / least).toFixed(2)
-      const more = `each holds ${times} times what a node of the largest rack holds`
+      const more = `each holds ${times} times what a node of rack ${lightest} holds`
       const says = `rack ${rack} of ${dc} has ${count(nodes, 'node')}: ${more}`
       return { kind: 'small-rack' as const, about: `${dc}/${rack}`, says }
     })
 }
 
-/** Whether each node of a datacenter has all data: no tokens change that, whatever the weights. */
-function isEverywhere({ ring, replication, quotas }: Placement, dc: string): boolean {
-  const nodes = ring.members.filter((member) => placeOf(member, replication).dc === dc)
-  return quotas.some((quota) => quota.dc === dc && quota.replicas >= nodes.length)
+/** The ratio of a rack with the best tokens. No node has more than all data: what its weight asks beyond that, others hold. */
+function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placement): number {
+  const weights = ring.members
+    .filter((member) => {
+      const place = placeOf(member, replication)
+      return place.dc === dc && place.rack === rack
+    })
+    .map(weightOf)
+    .sort((a, b) => b - a)
+  let weight = weights.reduce((sum, each) => sum + each, 0)
+  let data = mean * weight
+  for (const heavy of weights.slice(0, -1)) {
+    if (heavy * data <= weight) break
+    weight -= heavy
+    data -= 1
+  }
+  return data / weight / mean
 }
 
-function hotNode({ dc, ratio, fullest, nodes }: RackShare, placement: Placement): Warning[] {
-  if (ratio <= HOT || nodes < 2 || isEverywhere(placement, dc)) return []
+function hotNode(group: RackShare, placement: Placement): Warning[] {
+  const { ratio, fullest } = group
+  if (ratio <= HOT || ratio <= HOT * bestRatio(group, placement)) return []
   const says = `${fullest.id} holds ${ratio.toFixed(2)} times the mean of its rack: rebalance`
   return [{ kind: 'hot-node', about: fullest.id, says }]
 }
@@ -81,7 +96,7 @@ function withoutCopies({ ring, replication, quotas }: Placement): Warning[] {
   return empty.map((dc) => ({
     kind: 'no-copies',
     about: dc,
-    says: `nodes of ${dc} hold nothing: the replication names no copies there`,
+    says: `nodes of ${dc || 'the ring'} hold nothing: the replication names no copies there`,
   }))
 }
 

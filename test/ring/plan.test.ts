@@ -189,6 +189,27 @@ describe('a plan', () => {
     expect(warnings[0]?.says).toContain('Your replication factor')
   })
 
+  const said = (given: unknown): string[] =>
+    warningsOf(placementOf(topology(given))).map(({ says }) => says)
+
+  test('calls no rack the largest where all have as many nodes', () => {
+    const nodes = ['0', '1', '2'].map((place) => node(`n${place}`, `r${place}`, place))
+    const late = node('n3', 'r3', '6917529027641081856')
+    expect(said({ ...good, nodes: [...nodes, late], replication: { dc1: 2 } })).toContainEqual(
+      expect.stringMatching(/^rack r0 of dc1 has 1 node: .* what a node of rack r2 holds$/),
+    )
+  })
+
+  test('advises no rebalance where a heavy node has all data, and the others are even', () => {
+    const step = 2n ** 64n / 6n
+    const nodes = ['a', 'b', 'c'].map((name, i) =>
+      node(name, 'r', String(BigInt(i - 1) * 2n * step)),
+    )
+    const between = [-1n, 1n, 3n].map((times) => String(times * step))
+    const heavy = { ...node('d', 'r', '0'), tokens: between, weight: 10 }
+    expect(said({ ...good, nodes: [...nodes, heavy], replication: { dc1: 2 } })).toEqual([])
+  })
+
   test('of 1,000 nodes lists one row for each', () => {
     const nodes = Array.from({ length: 1000 }, (_, i) =>
       node(`n${i}`, `r${i % 3}`, String(BigInt(i) * 18014398509481984n - 2n ** 63n)),
