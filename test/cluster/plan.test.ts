@@ -5,10 +5,10 @@ import { known } from '../../src/base/assert.js'
 import { intentOf } from '../../src/cluster/intent.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { NO_INPUTS, plan, planned as kept } from '../../src/cluster/plan/plan.js'
-import { LAST_COPY_LEVEL, ORDER_LEVEL } from '../../src/cluster/record/features.js'
+import { LAST_COPY_LEVEL, ORDER_LEVEL, RACKLESS_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { SETTLED_MAX, votersOf } from '../../src/cluster/record/record.js'
-import { network } from '../../src/ring/replication.js'
+import { network, simple } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -322,4 +322,15 @@ test('a request that cannot be written is refused for what is wrong with it', ()
       kind: 'refused',
       next: expect.stringMatching(/^Give a name or an id of 1 to \d+ bytes/),
     })
+})
+
+test.each([
+  [RACKLESS_LEVEL, 'done'],
+  [RACKLESS_LEVEL - 1, 'refused'],
+])('at feature level %i the leave of a whole rack is %s with SimpleStrategy', (features, kind) => {
+  const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
+  const ring = after(firstRecord(all, 0), [
+    { kind: 'create', name: 'shop', replication: simple(3) },
+  ])
+  expect(verdict(ring, leave('n4')).kind).toBe(kind)
 })

@@ -28,7 +28,12 @@ import {
 } from './stages.js'
 import { allocationOf, changesOf, copiesOf, ringAfter, ringMember, ringOf } from './layout.js'
 import { crowded } from './room.js'
-import { GIVING_UP_LEVEL, QUICK_TOKENS_LEVEL, REFILL_LEVEL } from '../record/features.js'
+import {
+  GIVING_UP_LEVEL,
+  QUICK_TOKENS_LEVEL,
+  RACKLESS_LEVEL,
+  REFILL_LEVEL,
+} from '../record/features.js'
 import { command, done, HOW_FAR, noEffect, refused, type RequestVerdict, waits } from './step.js'
 
 /** @param seed the digest of the parent record */
@@ -206,9 +211,10 @@ function shortage(record: RingRecord, without: readonly HostId[]): string | unde
   const before = record.members.filter(({ tokens }) => tokens.length > 0)
   const after = before.filter(({ hostId }) => !without.includes(hostId))
   for (const { name, replication } of record.keyspaces) {
+    const hasRacks = replication.kind === 'network' || record.features < RACKLESS_LEVEL
     for (const [dc, copies] of copiesOf(replication)) {
       const isThere = (member: RecordMember): boolean => dc === '' || member.dc === dc
-      const short = shortageOf(copies, before.filter(isThere), after.filter(isThere))
+      const short = shortageOf(copies, before.filter(isThere), after.filter(isThere), hasRacks)
       if (short !== undefined)
         return `the keyspace ${name} keeps ${copies} copies${dc && ` in ${dc}`}, ${short}`
     }
@@ -220,9 +226,11 @@ function shortageOf(
   copies: number,
   before: readonly RecordMember[],
   after: readonly RecordMember[],
+  hasRacks: boolean,
 ): string | undefined {
   if (after.length < copies && after.length < before.length)
     return `${after.length} nodes would be left`
+  if (!hasRacks) return undefined
   const racks = (members: readonly RecordMember[]): number =>
     new Set(members.map(({ dc, rack }) => `${dc}/${rack}`)).size
   const left = racks(after)
