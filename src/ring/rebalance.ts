@@ -4,7 +4,7 @@
  */
 import { at } from '../base/assert.js'
 import { level, type TokenMove } from './level.js'
-import { imbalanceOf, ownershipOf, type Ownership } from './ownership.js'
+import { groupsOf, imbalanceOf, ownershipOf, type Ownership, type RackShare } from './ownership.js'
 import { placed, type Placement } from './placement.js'
 import type { Replication } from './replication.js'
 import type { Ring } from './ring.js'
@@ -16,6 +16,15 @@ import { partsOf } from './zone.js'
 export const DEFAULT_BAR = 1.05
 /** The most passes. Several may be needed where data moves between racks, because that changes their means. */
 const MOST_PASSES = 4
+/** More than rounding changes an imbalance. */
+const ROUNDING = 1e-9
+
+/** The imbalance of one datacenter; '' stands for the whole ring, where a replication knows no datacenters. */
+interface Evened {
+  readonly dc: string
+  readonly before: number
+  readonly after: number
+}
 
 export interface Rebalance {
   /** The ring with the new tokens; the same ring when there are none. */
@@ -23,6 +32,8 @@ export interface Rebalance {
   readonly moves: readonly TokenMove[]
   readonly before: number
   readonly after: number
+  /** The datacenters that become more even; none if the moves do more harm than good. */
+  readonly evened: readonly Evened[]
   /** The data that is copied, as a share of the ring: 1 is one copy of everything. */
   readonly moved: number
   /** The least that any plan with the same result has to copy: the sum of what nodes gain. */
@@ -40,7 +51,7 @@ export const NOT_EVENER = 'no token moves that were found make the ring more eve
  */
 export function rebalance(ring: Ring, replication: Replication, bar = DEFAULT_BAR): Rebalance {
   const found = searchMoves(ring, replication, bar)
-  const helps = found.moves.length === 0 || found.after < found.before
+  const helps = found.moves.length === 0 || found.evened.length > 0
   return helps ? found : nothing(ring, found.before, NOT_EVENER)
 }
 
@@ -64,6 +75,7 @@ export function searchMoves(ring: Ring, replication: Replication, bar: number): 
     moves,
     before: uneven,
     after: even,
+    evened: evenedBy(before, after, even < uneven - ROUNDING),
     moved: movedShare(transfer(before, after)),
     unavoidable: gains(owned, ownedAfter),
     reason: `${moves.length} token moves ${reached} ${span}`,
@@ -71,7 +83,22 @@ export function searchMoves(ring: Ring, replication: Replication, bar: number): 
 }
 
 function nothing(ring: Ring, uneven: number, reason: string): Rebalance {
-  return { ring, moves: [], before: uneven, after: uneven, moved: 0, unavoidable: 0, reason }
+  const same = { before: uneven, after: uneven, evened: [] }
+  return { ring, moves: [], ...same, moved: 0, unavoidable: 0, reason }
+}
+
+/**
+ * Each datacenter counts by itself: one that no tokens can level must not keep the others uneven.
+ *
+ * @param isEvener whether the fullest node of the whole ring holds less, which outweighs a loss elsewhere
+ */
+function evenedBy(old: Placement, next: Placement, isEvener: boolean): Evened[] {
+  const [olds, news] = [groupsOf(old), groupsOf(next)]
+  const most = (groups: readonly RackShare[], dc: string): number =>
+    groups.reduce((ratio, group) => (group.dc === dc ? Math.max(ratio, group.ratio) : ratio), 1)
+  const all = old.quotas.map(({ dc }) => ({ dc, before: most(olds, dc), after: most(news, dc) }))
+  if (!isEvener && all.some(({ before, after }) => after > before + ROUNDING)) return []
+  return all.filter(({ before, after }) => after < before - ROUNDING)
 }
 
 function levelAll(

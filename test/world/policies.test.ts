@@ -1,5 +1,6 @@
 /** What the cluster does without being asked, as its own configuration says. */
 import { describe, expect, test } from '@jest/globals'
+import { network } from '../../src/ring/replication.js'
 import { World } from '../../simulations/world.js'
 import { nth, tales } from './story.js'
 import {
@@ -64,6 +65,22 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     for (const host of hosts.slice(0, 3)) world.crash(host)
     world.run(400_000)
     expect(live().map(epochOf)).toEqual(live().map(() => before))
+  })
+
+  test('are kept where their datacenter would have no majority, and no record is made', () => {
+    const world = new World({ seed: 1, expect: 3, tokens: 1 })
+    const hosts = ['dc1', 'dc1', 'dc2'].map((dc, i) => world.add(`n${i + 1}`, { dc }))
+    const n1 = nth(hosts, 0)
+    for (const host of hosts) world.start(host, [n1.address])
+    settle(world, hosts, ({ epoch }) => epoch === 1)
+    intend(world, n1, { kind: 'create', name: 'shop', replication: network({ dc1: 2, dc2: 1 }) })
+    for (const [name, value] of Object.entries(replacing))
+      intend(world, n1, { kind: 'configure', name, value })
+    settle(world, hosts, ({ config }) => config.length === 3)
+    const before = epochOf(n1)
+    world.crash(nth(hosts, 2))
+    world.run(330_000)
+    expect(epochOf(n1)).toBe(before)
   })
 
   test('are kept when they come back in time, or go and come', () => {

@@ -10,7 +10,7 @@ import type { AdvisedRefusal } from '../../base/advice.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { eachLacking, placed } from '../../ring/placement.js'
+import { eachLacking, placed, placeOf, type Quota } from '../../ring/placement.js'
 import { DEFAULT_BAR } from '../../ring/rebalance.js'
 import { settingsIn } from '../cluster-settings.js'
 import {
@@ -30,11 +30,10 @@ import { ringOf } from '../plan/layout.js'
 import { turnedAway } from '../plan/membership.js'
 import { inOrder } from '../plan/committee.js'
 import { acksOf, NO_INPUTS, type Blocked } from '../plan/plan.js'
-import { levelledBy, passOver } from '../plan/rebalancing.js'
-import { crowdedBy } from '../plan/room.js'
+import { judgeRebalance, passOver } from '../plan/rebalancing.js'
 import { newcomersOf, cannotEndWithout } from '../plan/stages.js'
 import { digestHex } from '../record/digest.js'
-import { EPHEMERAL_LEVEL, GIVING_UP_LEVEL } from '../record/features.js'
+import { EPHEMERAL_LEVEL, EVENING_LEVEL, GIVING_UP_LEVEL } from '../record/features.js'
 import { heldNamedNow } from '../record/named-now.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import {
@@ -685,10 +684,13 @@ export function isWorthLevelling(record: RingRecord): boolean {
 function judgeLevelling(record: RingRecord): boolean {
   const { rebalanceAbove, rebalanceGain } = settingsIn(record.config)
   const pass = passOver(record, POLICY_BAR)
-  const gain = pass.before - pass.after
-  if (pass.moves.length === 0 || pass.before <= rebalanceAbove || gain < rebalanceGain) return false
+  // Voters with earlier programs look at the fullest node of the whole ring alone.
+  const isWorth = (record.features < EVENING_LEVEL ? [pass] : pass.evened).some(
+    ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
+  )
+  if (pass.moves.length === 0 || !isWorth) return false
   // Without room in the record the pass would be refused, and the policy would ask again for ever.
-  return crowdedBy(record, levelledBy(pass)) === undefined
+  return judgeRebalance(record, 'autoRebalance', POLICY_BAR).kind !== 'refused'
 }
 
 /** It tells a death from one before a restart. */
@@ -698,7 +700,7 @@ function generationOf(hostId: HostId, peers: Peers): number {
 
 /**
  * The members that can be given up without loss, in order of host id: each of their ranges has a
- * majority of live replicas. A member of any other range may hold the only copy of a row.
+ * majority of live replicas in every datacenter, as the planner demands. A member of any other range may hold the only copy of a row.
  *
  * @param hostIds members that have been down for long enough
  * @param down all members that are down
@@ -711,9 +713,12 @@ export function expendable(
   const needed = new Set<HostId>()
   for (const { replication } of record.keyspaces) {
     const placement = placed(ringOf(record), replication)
-    const look = (position: number, left: number): void => {
-      if (left >= majority(placement.width)) return
-      for (const { id } of placement.replicasAt(position)) if (down.has(id)) needed.add(id)
+    const look = (position: number): void => {
+      const away = placement.replicasAt(position).filter(({ id }) => down.has(id))
+      const hasMajority = ({ dc, replicas }: Quota): boolean =>
+        replicas - away.filter((member) => placeOf(member, replication).dc === dc).length >=
+        majority(replicas)
+      if (!placement.quotas.every(hasMajority)) for (const { id } of away) needed.add(id)
     }
     eachLacking(placement, down, look)
   }

@@ -17,7 +17,7 @@ export function judgeRebalance(record: RingRecord, id: string, bar: number): Req
   if (first !== undefined) return waits('movements are under way', first.id)
   const pass = passOver(record, bar)
   if (pass.moves.length === 0) return noEffect(pass.reason)
-  if (record.features >= EVENING_LEVEL && pass.after >= pass.before) return noEffect(NOT_EVENER)
+  if (record.features >= EVENING_LEVEL && pass.evened.length === 0) return noEffect(NOT_EVENER)
   const tokens = levelledBy(pass)
   return (
     crowdedBy(record, tokens) ??
@@ -42,7 +42,7 @@ export function passOver(record: RingRecord, bar: number): Rebalance {
 }
 
 /** The members whose tokens a pass changes, each with all its new tokens. */
-export function levelledBy({ ring, moves }: Rebalance): RecordHolding[] {
+function levelledBy({ ring, moves }: Rebalance): RecordHolding[] {
   const changed = new Set(moves.map(({ id }) => id))
   const holdings = ring.claims().filter(({ id }) => changed.has(id))
   return holdings.map(({ id, tokens }) => ({ hostId: id, tokens: [...tokens].sort(compareTokens) }))

@@ -164,10 +164,11 @@ function fading(record: RingRecord, away: Away, view: GossipView, now: number): 
 function uneven(record: RingRecord): Finding[] {
   const { autoRebalance, rebalanceAbove } = settingsIn(record.config)
   if (record.moves.length > 0 || record.members.length < 2) return []
-  const ratio = imbalanceOf(placed(ringOf(record), allocationOf(record, [])))
-  if (ratio <= Math.max(rebalanceAbove, DEFAULT_BAR)) return []
+  const bar = Math.max(rebalanceAbove, DEFAULT_BAR)
+  if (imbalanceOf(placed(ringOf(record), allocationOf(record, []))) <= bar) return []
   // A node holds no more than everything, however many tokens it has: then nothing helps.
-  if (passOver(record, POLICY_BAR).after >= ratio - 1e-9) return []
+  const ratio = Math.max(...passOver(record, POLICY_BAR).evened.map(({ before }) => before))
+  if (ratio <= bar) return []
   const what = `the fullest node holds ${ratio.toFixed(2)} times the mean of its rack`
   const isSure = autoRebalance && isWorthLevelling(record)
   const pause: AdvisedStep = {
