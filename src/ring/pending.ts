@@ -19,7 +19,10 @@ export interface Pending {
   readonly ranges: readonly Range[]
 }
 
-/** The ranges that each member does not have now, but may have after these changes, in order of id. */
+/**
+ * The ranges that each member does not have now, but may have after these changes, in order of id. As in Cassandra, a member
+ * that leaves gets none.
+ */
 export function pendingRanges(now: Placement, changes: readonly PendingChange[]): Pending[] {
   const leaves = changes.filter(({ kind }) => kind === 'leave')
   const left = leaves.reduce(changed, now.ring)

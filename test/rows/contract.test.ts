@@ -161,6 +161,17 @@ describe('of an engine', () => {
     }
   }
 
+  class ShortWrites extends MemoryStorage {
+    override write(changes: readonly Change[]): Promise<void> {
+      if (changes.length <= 1000) return super.write(changes)
+      return Promise.reject(new Error('Too many rows in one statement'))
+    }
+  }
+
+  test('that takes only a thousand changes at once, that is what is wrong', async () => {
+    expect(await failed(() => new ShortWrites())).toEqual(['takes 10,000 changes in one write'])
+  })
+
   test('that reads only the first page of a span, that is what is wrong', async () => {
     const name = 'scans and drops spans of thousands of rows'
     expect(await failed(() => new FirstPage())).toEqual([name])

@@ -21,6 +21,8 @@ import { caseOn, expectSame, expectThat, type Case, type Make } from './case.js'
 
 /** Keys and values of one write, in bytes: most that an agent has written at once. */
 const WRITTEN_BYTES = 4 * 1024 * 1024
+/** Changes of one write: a batch of a copy has thousands if the rows are short. */
+const WRITTEN_CHANGES = 10_000
 /** More rows than an engine reads at a time, whatever it has for a page. */
 const MANY = 2500
 /** Large rows side by side: a page of so many does not fit into a message of an engine in another process. */
@@ -52,6 +54,7 @@ export function engineContract(
       longerKeys(engine, keyBytes),
     ),
     on('takes 4 MiB in one write', largeWrite),
+    on('takes 10,000 changes in one write', longWrite),
     on('keeps keys in the order of their bytes', inOrder),
     on('scans and drops spans of thousands of rows', manyRows),
     on('scans rows of 1 MiB that lie side by side', largeRows),
@@ -178,6 +181,14 @@ async function largeWrite(engine: Engine): Promise<void> {
   const value = new Uint8Array(WRITTEN_BYTES / 8).fill(7)
   await engine.write(numbered(8).map((key) => ({ key: bytes(key), value })))
   expectSame(await keysIn(engine, ALL_KEYS), numbered(8), 'the keys')
+}
+
+async function longWrite(engine: Engine): Promise<void> {
+  const value = bytes('x')
+  const keyOf = (i: number): Uint8Array => Uint8Array.of(i >> 8, i)
+  await engine.write(Array.from({ length: WRITTEN_CHANGES }, (_, i) => ({ key: keyOf(i), value })))
+  for (const i of [0, WRITTEN_CHANGES / 2, WRITTEN_CHANGES - 1])
+    expectSame(text(await engine.get(keyOf(i))), 'x', `the value of change ${i + 1}`)
 }
 
 async function inOrder(engine: Engine): Promise<void> {
