@@ -88,6 +88,12 @@ function acknowledge(sources: ApiSources, move: string): HttpAnswer {
     const next = 'See `mine` in GET /v1/moves; an agent without --own-data or --kv copies nothing.'
     return refuse(404, 'move.unknown', message, next)
   }
+  // The movement would go on without the rows that the agent has yet to copy.
+  if (sources.ownStore === undefined) {
+    const message = 'This agent keeps its rows itself, and alone knows when they are copied.'
+    const next = 'Nothing was done: a store of your own belongs beside an agent with --own-data.'
+    return refuse(409, 'store.none', message, next)
+  }
   const refused = sources.command({ kind: 'copied', move })
   if (refused === undefined) return new HttpAnswer(202, { acknowledged: move })
   return refuse(409, 'move.refused', refused.reason, 'Ask GET /v1/moves how it stands.')

@@ -26,7 +26,7 @@ import { HttpAnswer } from './answer.js'
 interface Question {
   readonly keyspace?: string
   readonly replication?: string
-  readonly epoch?: string
+  readonly epoch?: string | undefined
 }
 
 export function serveStatus(
@@ -34,7 +34,7 @@ export function serveStatus(
   sources: ApiSources,
   countGrave: ReturnType<typeof graveCounter>,
 ) {
-  return withKeyspace(question, sources, (keyspace) => {
+  return withKeyspace({ ...question, epoch: undefined }, sources, (keyspace) => {
     const [view, ring] = [sources.view(), sources.ring()]
     const { nodes, ...status } = statusOf(view, keyspace, ring)
     const seen = new Map(view.members.map((member) => [member.hostId, member]))

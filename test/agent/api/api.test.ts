@@ -659,6 +659,7 @@ describe('a data plane in another process', () => {
 
   test('acknowledges what it was asked for, and nothing else', async () => {
     ring = { ...noRing, copies: [pending] }
+    ownStore = storeDoor([])
     const post = { method: 'POST' }
     expect(await ask('/v1/moves/m1/copied', post)).toEqual({
       status: 202,
@@ -670,6 +671,16 @@ describe('a data plane in another process', () => {
       body: { error: { code: 'move.unknown', next: expect.stringContaining('--own-data') } },
     })
     expect(commands.length).toBe(1)
+  })
+
+  test('cannot acknowledge for an agent that copies its rows itself', async () => {
+    ring = { ...noRing, copies: [pending] }
+    ownStore = undefined
+    expect(await ask('/v1/moves/m1/copied', { method: 'POST' })).toMatchObject({
+      status: 409,
+      body: { error: { code: 'store.none' } },
+    })
+    expect(commands).toEqual([])
   })
 
   describe('says by which epoch it serves', () => {
@@ -776,4 +787,8 @@ test('as many follow events as the agent was told to let in, and others are told
     status: 503,
     body: { error: { code: 'events.full', message: '2 programs listen already.' } },
   })
+})
+
+test('the status is that of now, whichever epoch is asked for', async () => {
+  expect((await ask('/v1/status?epoch=99')).status).toBe(200)
 })
