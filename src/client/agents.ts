@@ -50,6 +50,11 @@ export class Agents {
   private learned = -Infinity
   /** When agents said that they stop; bounded by those that are known. */
   private readonly stopping = new Map<string, number>()
+  /**
+   * When agents last gave no answer, bounded likewise. They are asked last: a write that is not repeated would
+   * otherwise be followed by the next one to the same dead host.
+   */
+  private readonly silent = new Map<string, number>()
 
   constructor(options: AgentsOptions) {
     this.options = options
@@ -84,12 +89,14 @@ export class Agents {
       try {
         const response = await this.one(url, path, asked)
         this.last = url
+        this.silent.delete(url)
         void this.learn(url)
         return { url, response }
       } catch (error) {
         // A program may abort with the very error that another of its calls ended with.
         if (!(error instanceof ClientError) || asked.signal?.aborted === true) throw error
         if (error.code === 'api.closed') this.stopping.set(url, performance.now())
+        if (error.code === 'agent.silent') this.silent.set(url, performance.now())
         const isOwn = isOwnLack(error)
         if (isOwn) said = error
         else if (!isGone(error, again)) throw error
@@ -103,8 +110,10 @@ export class Agents {
   /** Whom to ask next, undefined where nobody is left. */
   next(tried: ReadonlySet<string>, first?: string): string | undefined {
     const since = performance.now() - STOPPING_MS
-    const all = [first, this.last, ...this.options.urls, ...this.others]
-    return all.find(
+    const silentAt = (url = ''): number => this.silent.get(url) ?? -1
+    const all = [this.last, ...this.options.urls, ...this.others]
+    if (this.silent.size > 0) all.sort((a, b) => silentAt(a) - silentAt(b))
+    return [first, ...all].find(
       (url) =>
         url !== undefined && !tried.has(url) && (this.stopping.get(url) ?? -Infinity) <= since,
     )

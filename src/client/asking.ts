@@ -16,7 +16,8 @@ const LONGEST_MS = 2 ** 31 - 1
 
 export class AgentRequests {
   private readonly agents: Agents
-  private readonly timeout: number | undefined
+  /** As the program gave it. */
+  readonly timeout: number | undefined
 
   constructor(agents: Agents, timeout: number | undefined) {
     this.agents = agents

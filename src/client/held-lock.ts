@@ -23,6 +23,8 @@ const PATIENCE_MS = 15_000
  * well.
  */
 const RETURN_MS = 2000
+/** Agents take a wait of twelve digits at most: 31 years. */
+const FOR_EVER_MS = 1e12
 
 export interface LockWish {
   /** Milliseconds to wait for it, 0 to try once; for ever where it is absent. */
@@ -39,6 +41,8 @@ export interface WaitListener {
   readonly anywhere?: true
   /** Whom of them to ask before all others. */
   readonly first?: string | undefined
+  /** Milliseconds until an agent must have begun to wait, where that is to be sooner than usual. */
+  readonly timeout?: number | undefined
   /** The agent has begun to wait: from now on the lock may be had later, whatever breaks. */
   readonly begun: (url: string) => void
   /** What is waited for, and again when that changes. If it throws, the stream is cut off. */
@@ -77,46 +81,55 @@ const PAUSE_MS = 200
 /**
  * Waits for a lock at any agent, and at another one when that goes: whoever waits has lost nothing by it.
  *
+ * @param timeout of the client
  * @throws {ClientError} lock.held when the time is over, and for other refusals
  */
-export async function waitForLock(agents: Agents, name: string, wish: LockWish): Promise<HeldLock> {
+export async function waitForLock(
+  agents: Agents,
+  name: string,
+  wish: LockWish,
+  timeout: number | undefined,
+): Promise<HeldLock> {
   const { wait, signal } = wish
   const start = performance.now()
   /** Agents that were turned to: one that cannot grant locks says so within its stream. Bounded by those that are known. */
   const tried = new Set<string>()
   let first: string | undefined
-  const turnToAnother = (): boolean => {
-    first = agents.next(tried)
-    if (first !== undefined) tried.add(first)
-    return first !== undefined
-  }
   for (;;) {
     const left = wait === undefined ? undefined : wait - (performance.now() - start)
     const course = { hasWaited: false }
     const begun = (url: string): void => void tried.add(url)
     const waits = ({ why }: LockObstacle): void => {
       course.hasWaited = true
-      if (why === 'ring' && turnToAnother()) throw new Error('its agent is in no ring.')
+      if (why === 'ring' && agents.next(tried) !== undefined)
+        throw new Error('its agent is in no ring.')
     }
     try {
-      const waiting = { anywhere: true, first, begun, waits } as const
+      const waiting = { anywhere: true, first, timeout, begun, waits } as const
       return await takeLock(agents, name, { ...wish, wait: left }, waiting)
     } catch (error) {
       signal?.throwIfAborted()
-      const isUnable = error instanceof ClientError && error.status === 0 && isOwnLack(error)
-      if (!isCutOff(error, course.hasWaited) && !(isUnable && turnToAnother())) throw error
+      if (!isOfAgent(error)) throw error
+      first = agents.next(tried)
+      if (first !== undefined) tried.add(first)
+      else if (!isCutOff(error, course.hasWaited)) throw error
     }
     await pause(PAUSE_MS, signal)
   }
 }
 
+/** Whether the stream ended without the lock for a reason of its agent, so that another one may grant it. */
+function isOfAgent(error: unknown): error is ClientError {
+  if (!(error instanceof ClientError) || error.status !== 0) return false
+  return error.code === 'lock.lost' || isOwnLack(error)
+}
+
 /**
- * Whether the agent stopped, or its stream broke, before it granted the lock. What cuts off a stream before the agent
+ * Whether it is worth asking once more where all agents were asked. What cuts off a stream before the agent
  * has said what the lock waits for would do so for ever; an agent that says that it stops takes no further request.
  */
-function isCutOff(error: unknown, hasWaited: boolean): boolean {
-  if (!(error instanceof ClientError) || error.status !== 0) return false
-  return error.code === 'lock.closed' || (error.code === 'lock.lost' && hasWaited)
+function isCutOff({ code }: ClientError, hasWaited: boolean): boolean {
+  return code === 'lock.closed' || (code === 'lock.lost' && hasWaited)
 }
 
 /**
@@ -129,7 +142,8 @@ export async function takeLock(
   waiting: WaitListener,
 ): Promise<HeldLock> {
   const { wait, note, signal } = wish
-  const millis = wait === undefined || wait === Infinity ? undefined : Math.max(0, Math.round(wait))
+  const millis =
+    wait === undefined || wait >= FOR_EVER_MS ? undefined : Math.max(0, Math.round(wait))
   checkNames('POST /v1/locks/:name', { name })
   const { path, method } = questionFor('POST /v1/locks/:name', { name, wait: millis, note })
   const end = new AbortController()
@@ -137,7 +151,8 @@ export async function takeLock(
   signal?.throwIfAborted()
   const forget = signal && whenAborted(signal, giveUp)
   try {
-    const question = { method, signal: end.signal, patience: PATIENCE_MS }
+    const patience = millis === 0 ? PATIENCE_MS : Math.min(waiting.timeout ?? Infinity, PATIENCE_MS)
+    const question = { method, signal: end.signal, patience }
     const { url, response } = await (waiting.anywhere === true
       ? agents.any(path, () => question, true, waiting.first)
       : agents.first(path, () => question))

@@ -32,6 +32,9 @@ const line = v.variant('event', [
   v.looseObject({ event: v.literal('lost'), why: v.string() }),
 ])
 
+/** The answer for a lock that a session holds. */
+const granted = v.looseObject({ name: v.string(), token: count, node: v.string() })
+
 /** A line of a session, the stream that holds many locks, beside its beats. */
 const session = v.variant('event', [
   v.looseObject({ event: v.literal('session'), session: v.string() }),
@@ -81,7 +84,7 @@ const story = v.looseObject({
   voters: v.array(sight),
 })
 
-export const lockAnswers = { beat, line, session, list, change, story } as const
+export const lockAnswers = { beat, line, granted, session, list, change, story } as const
 
 export type HeldLockAnswer = v.InferOutput<typeof held>
 export type LockPage = v.InferOutput<typeof list>

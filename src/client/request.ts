@@ -26,13 +26,17 @@ export interface RequestOptions {
   readonly whole?: true
 }
 
+/** What `fetch` says of a port that is reserved for another protocol, such as 10080. It has no code for that. */
+const BAD_PORT = 'bad port'
+
 /**
  * Errors of a connection that never stood, beside those of the system's `connect`: the agent has
  * heard nothing.
  */
 const UNHEARD: readonly string[] = [
-  ...['ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'],
-  ...['ERR_TLS_CERT_ALTNAME_INVALID', 'CERT_HAS_EXPIRED'],
+  ...['ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', BAD_PORT],
+  ...['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'],
+  ...['ERR_TLS_CERT_ALTNAME_INVALID', 'CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'],
   ...['DEPTH_ZERO_SELF_SIGNED_CERT', 'SELF_SIGNED_CERT_IN_CHAIN'],
   ...['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY'],
 ]
@@ -117,6 +121,8 @@ function causesOf(error: unknown): Cause[] {
   if (typeof error !== 'object' || error === null) return []
   if ('errors' in error && Array.isArray(error.errors)) return error.errors.flatMap(causesOf)
   if ('cause' in error && error.cause !== undefined) return causesOf(error.cause)
+  if ('message' in error && error.message === BAD_PORT)
+    return [{ code: BAD_PORT, syscall: undefined }]
   if (!('code' in error) || typeof error.code !== 'string') return []
   return [{ code: error.code, syscall: 'syscall' in error ? error.syscall : undefined }]
 }

@@ -138,3 +138,62 @@ test('a stamp from a time when the clocks were far ahead keeps a client from one
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'kv.clock' })
   expect(await client.put('k', 'x', 'v')).toMatchObject(row)
 })
+
+/** The agent on port 1 is played by `first`, the one on port 2 does what it is asked for. */
+function beside(first: typeof fetch, timeout?: number): Client {
+  const played = new Played()
+  played.moods = ['answers', 'answers']
+  const both: typeof fetch = (url, init) => {
+    const { port, pathname } = new URL(url instanceof Request ? url.url : url)
+    if (port === '1') return first(url, init)
+    if (!pathname.startsWith('/v1/locks/')) return played.fetch(url, init)
+    return Promise.resolve(new Response('{"event":"granted","token":2}\n'))
+  }
+  return new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch: both, timeout })
+}
+
+const standingStill: typeof fetch = (_, init) =>
+  new Promise((__, reject) => {
+    init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
+  })
+
+test('after a write that got no answer the next one goes to another agent', async () => {
+  const client = beside(standingStill, 1)
+  await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'agent.silent' })
+  expect(await client.put('k', 'x', 'v')).toEqual(row)
+})
+
+test.each([
+  ['speaks no HTTPS', Object.assign(new Error('TLS'), { code: 'ERR_SSL_WRONG_VERSION_NUMBER' })],
+  [
+    'has a certificate of tomorrow',
+    Object.assign(new Error('TLS'), { code: 'CERT_NOT_YET_VALID' }),
+  ],
+  ['has a port that `fetch` refuses', new Error('bad port')],
+])('an agent that %s has heard nothing of a write, so another is asked', async (_, cause) => {
+  const client = beside(() => Promise.reject(new TypeError('fetch failed', { cause })))
+  expect(await client.put('k', 'x', 'v')).toEqual(row)
+})
+
+test('a lock is asked of another agent when the first dies before it has said anything of it', async () => {
+  const client = beside(() => Promise.resolve(new Response('{"event":"beat"}\n')))
+  expect((await client.lock('a')).token).toBe(2)
+})
+
+test('for a lock an agent that stands still is waited for no longer than `timeout`', async () => {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+  try {
+    const granted = jest.fn()
+    void beside(standingStill, 1000).lock('a', { wait: 5000 }).then(granted)
+    await jest.advanceTimersByTimeAsync(2000)
+    expect(granted).toHaveBeenCalled()
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
+test('a wait for a lock that is longer than agents count has no end', async () => {
+  const first = jest.fn<typeof fetch>(() => Promise.reject(new Error('no answer')))
+  await beside(first).lock('a', { wait: Number.MAX_SAFE_INTEGER })
+  expect(first.mock.calls[0]?.[0]).toBe('http://127.0.0.1:1/v1/locks/a')
+})

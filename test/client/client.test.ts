@@ -282,7 +282,8 @@ describe('agents of the test', () => {
           code: 'agent.silent',
           next: 'A write may have been done all the same: look before you repeat it.',
         })
-        expect((await client.get('shop', 'once')).found).toBe(false)
+        const reader = new Client({ agents: [broken, apiOf(1)] })
+        expect((await reader.get('shop', 'once')).found).toBe(false)
         expect(asked.map((each) => each.split(' ')[0])).toEqual(['PUT', 'GET'])
         await expect(client.info()).rejects.toMatchObject({ code: 'agent.silent' })
       },

@@ -162,6 +162,16 @@ describe('is how an agent answers', () => {
     expect(await compare(route, path, body)).toBe(`${status} as described`)
   })
 
+  test('a lock of a session, which is no stream', async () => {
+    const body: ReadableStream<Uint8Array> | null = (await ask('POST', '/v1/sessions')).body
+    const stream = body?.getReader()
+    const first = new TextDecoder().decode((await stream?.read())?.value)
+    const [, session = ''] = /"session":"([^"]+)"/.exec(first) ?? []
+    const said = await compare('POST /v1/locks/:name', `/v1/locks/c?session=${session}`)
+    await stream?.cancel()
+    expect(said).toBe('200 as described')
+  })
+
   test.each([
     ['GET /v1/events', 'text/event-stream', '/v1/events?after=0-0', 3],
     ['GET /v1/watch', 'text/event-stream', '/v1/watch?from=1', 2],
