@@ -25,8 +25,11 @@ export function isGiven({ of }: Origins, setting: string): boolean {
   return Object.hasOwn(of, setting)
 }
 
-/** Messages name settings by their flags, with or without what follows: `--bind HOST:PORT`. */
-const FLAG = /--([a-z][a-z-]*[a-z])(?: ([A-Z][A-Z:]+)\b)?/g
+/**
+ * Messages name settings by their flags, with or without what follows: `--bind HOST:PORT`. Dashes within a word are those of
+ * a name or a path.
+ */
+const FLAG = /(?<![^\s(`])--([a-z][a-z-]*[a-z])(?: ([A-Z][A-Z:]+)\b)?/g
 
 /** What somebody types. Its flags are right as they are, whoever started the agent. */
 const COMMAND = /(`murmur [^`]*`)/

@@ -48,7 +48,7 @@ export const ownSettings = {
     single: true,
     shape: 'NAME:PORT',
     // Commands have commas, as in `check_load -w 5,4,3`.
-    between: /\n|,(?=\s*(?:[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i,
+    between: /\n|,(?=\s*(?:(?:\d[\d-]*)?[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i,
     default: [],
     problem: (value) => {
       const read = readService(value)

@@ -232,6 +232,10 @@ test('a comma parts services only before another one', () => {
   expect(configurationOf({ service }).service).toEqual([
     ...['web:80', 'db:10.0.0.1:5432 command=check -w 5,4 -c 80:90,95:99', 'api:81', 'last:1'],
   ])
+  expect(configurationOf({ service: 'web:80 tag=a,3d:90' }).service).toEqual([
+    'web:80 tag=a',
+    '3d:90',
+  ])
 })
 
 test('what an orchestrator sets for a service of any name stops no agent', async () => {

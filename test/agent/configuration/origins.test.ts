@@ -22,6 +22,11 @@ test.each([
     'Type `murmur remove n1 --accept-data-loss`.',
     'Type `murmur remove n1 --accept-data-loss`.',
   ],
+  [
+    'Move /srv/shop--kv away (--kv).',
+    'Move /srv/shop--kv away (MURMUR_KV).',
+    'Move /srv/shop--kv away (`kv`).',
+  ],
 ])('%s', (message, onHost, inProgram) => {
   expect(inWordsOf(typed, message)).toBe(onHost)
   expect(inWordsOf(given, message)).toBe(inProgram)
