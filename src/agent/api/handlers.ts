@@ -42,6 +42,7 @@ import { serveSnapshot } from './snapshot.js'
 import type { ApiSources } from './sources.js'
 import { Throughput } from './throughput.js'
 import { trafficAnswer } from './traffic.js'
+import { strangeField } from './understood.js'
 
 export interface ServedRoutes {
   readonly handlers: Handlers
@@ -162,6 +163,10 @@ function stop(
   sources: ApiSources,
   how: 'leave' | 'drain',
 ): HttpAnswer {
+  // The body is read as a form, of which released agents ignored the rest. But a mistyped condition must stop nobody.
+  const conditions = Object.entries(query).filter(([name]) => /safe|dry/i.test(name))
+  const strange = strangeField(Object.fromEntries(conditions), ['safe'])
+  if (strange !== undefined) return strange
   const wish = query.safe ?? 'false'
   if (wish !== 'true' && wish !== 'false') {
     const message = `safe is true or false, not ${JSON.stringify(wish)}.`
@@ -207,7 +212,8 @@ function publish(sources: ApiSources, key: string, value: Uint8Array | null): Ht
     sources.log.say('warn', `A program sets the fact ${key}, which agents publish too: rename it.`)
   const refused = sources.command({ kind: 'publish', key, value })
   if (refused === undefined) return new HttpAnswer(204)
-  return refuse(413, 'fact.refused', refused.reason, 'Publish less, or delete other facts first.')
+  const next = 'Give a shorter key or value, or delete other facts first.'
+  return refuse(413, 'fact.refused', refused.reason, next)
 }
 
 /** Changes a setting of the running agent. @param value undefined: the one with which the agent was started */

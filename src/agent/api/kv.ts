@@ -79,6 +79,12 @@ const BATCH_TOO_LONG = refuse(
   `A batch has at most ${FACT_BODY} bytes.`,
   'Write less at a time.',
 )
+const HALF_CHARACTER = refuse(
+  400,
+  'request.encoding',
+  'The key has half a character (a lone surrogate), which UTF-8 cannot hold.',
+  'The row was left as it is: give a key that is text.',
+)
 const BUSY = refuse(
   503,
   'kv.busy',
@@ -177,9 +183,7 @@ export async function putRow(
   value: Uint8Array | null,
 ): Promise<HttpAnswer> {
   const put = putOf(asked, key, value)
-  return put === undefined
-    ? ROW_TOO_LONG
-    : saidOf(kv, asked, key, await kv.put(put, asked.patience))
+  return put instanceof HttpAnswer ? put : saidOf(kv, asked, key, await kv.put(put, asked.patience))
 }
 
 /**
@@ -193,21 +197,24 @@ async function putRows(
   asked: RowQuery,
   rows: readonly (readonly [string, Uint8Array | null])[],
 ): Promise<readonly HttpAnswer[]> {
-  const puts = rows.map(([key, value]) => putOf(asked, key, value))
+  const puts = rows.map(([key, value]) => [key, putOf(asked, key, value)] as const)
   const last = new Map<string, Put>()
-  rows.forEach(([key], i) => puts[i] && last.set(key, puts[i]))
+  for (const [key, put] of puts) if (!(put instanceof HttpAnswer)) last.set(key, put)
   const all = await kv.putAll([...last.values()], asked.patience)
   const wrote = new Map([...last.keys()].map((key, i) => [key, all[i]]))
-  return rows.map(([key], i) => {
-    const each = puts[i] && wrote.get(key)
-    return each === undefined ? ROW_TOO_LONG : saidOf(kv, asked, key, each)
-  })
+  return puts.map(([key, put]) =>
+    put instanceof HttpAnswer
+      ? put
+      : saidOf(kv, asked, key, known(wrote.get(key), 'the outcome of a write')),
+  )
 }
 
-/** undefined where the row is too long. */
-function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | undefined {
+/** The write of one row, or why it is refused. */
+function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | HttpAnswer {
+  // JSON can say such a key. All halves are encoded alike, so it would stand for the row of another key.
+  if (/\p{Cs}/u.test(key)) return HALF_CHARACTER
   const bytes = utf8.encode(key)
-  if (bytes.length > ROW_KEY_BYTES || (value?.length ?? 0) > ROW_VALUE_BYTES) return undefined
+  if (bytes.length > ROW_KEY_BYTES || (value?.length ?? 0) > ROW_VALUE_BYTES) return ROW_TOO_LONG
   const { keyspace, level, seen, fence, again } = asked
   const put = { keyspace, key: bytes, value, level, seen }
   return { ...put, ...(fence && { fence }), ...(again && { again }) }

@@ -163,6 +163,9 @@ describe('what is not understood is refused by its name, and nothing is done', (
     ['POST', '/v1/leave', {}, '{"dry":true}', 'dry'],
     ['POST', '/v1/drain?safe=perhaps', {}, '', 'perhaps'],
     ['POST', '/v1/drain', {}, 'safe=perhaps', 'perhaps'],
+    ['POST', '/v1/drain', {}, 'if-safe=true', 'if-safe'],
+    ['POST', '/v1/drain', {}, '{safe:true}', '{safe:true}'],
+    ['POST', '/v1/leave', {}, 'dry=true', 'dry'],
     ['PUT', '/v1/facts/load?ttl=5', {}, '1', 'ttl'],
     ['POST', '/v1/moves/m1/copied?dry=true', {}, '', 'dry'],
     ['PUT', '/v1/kv/shop/%ff', {}, '1', '%ff'],
@@ -172,6 +175,21 @@ describe('what is not understood is refused by its name, and nothing is done', (
     expect(said).toMatchObject({ status: 400, text: expect.stringContaining(named) })
     expect(done).toEqual([])
   })
+})
+
+test('a body that sets no condition keeps no agent from stopping', async () => {
+  expect((await send('POST', '/v1/drain', 'reason=deploy')).status).toBe(202)
+})
+
+test('a key with half a character is not written over the row of another key', async () => {
+  const put = [
+    ['caf\udce9', 'half'],
+    ['caf\u{1f600}', 'whole'],
+  ]
+  const { text } = await send('POST', '/v1/kv/shop', JSON.stringify({ put }))
+  const codes = ['request.encoding', 'kv.busy']
+  expect(JSON.parse(text)).toMatchObject({ results: codes.map((code) => ({ error: { code } })) })
+  expect(values).toEqual(['whole'])
 })
 
 test('routes that only read ignore what they do not know', async () => {
