@@ -5,7 +5,7 @@ import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { rowEntry } from '../../src/rows/row.js'
 import type { Change, Entry } from '../../src/rows/storage.js'
-import type { Version } from '../../src/rows/version.js'
+import { readVersion, type Version } from '../../src/rows/version.js'
 import { NO_BOUNDS, raised } from '../../src/rows/store/bounds.js'
 import { settled } from '../../src/rows/store/write-rules.js'
 
@@ -149,4 +149,23 @@ test('a mark below the floor is held once its bid is, so that a copy of it ends'
   await versions.mergeRun([row(5, null, { bid })])
   expect(await versions.holds([row(5, null, { bid })])).toBe(true)
   expect(await versions.holds([row(5, null)])).toBe(true)
+})
+
+// A movement asks this of each batch, and otherwise waits for a disk that it takes to be damaged.
+test('whatever a replica had, it holds a copy that it has merged', async () => {
+  const bid = { lock: LOCK, token: 1, stamp: { millis: 15, counter: 0, hostId: HOST } }
+  const guard = { lock: LOCK, token: 1, own: true, free: false }
+  const rows = [5, 10, 15].flatMap((millis) =>
+    ['value', null].flatMap((text) =>
+      [{}, { bid }, { guard }].map((more) => row(millis, text, more)),
+    ),
+  )
+  const lacking: (Version | undefined)[] = []
+  for (const held of [undefined, ...rows])
+    for (const copy of rows) {
+      const { versions } = await replica(held)
+      await versions.mergeRun([copy])
+      if (!(await versions.holds([copy]))) lacking.push(readVersion(copy.value))
+    }
+  expect(lacking).toEqual([])
 })
