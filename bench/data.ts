@@ -57,6 +57,7 @@ const sight = {
   trusted: true,
   isUnderWay: () => true,
   isDown: () => false,
+  givesRows: () => true,
   isKept: () => true,
   addressOf: () => undefined,
   objectionToRows: () => undefined,

@@ -22,6 +22,7 @@ export type CopySight = Pick<
   | 'trusted'
   | 'isUnderWay'
   | 'isDown'
+  | 'givesRows'
   | 'isKept'
   | 'addressOf'
   | 'nameOf'

@@ -68,16 +68,34 @@ test('tries follow each other ever more slowly until one comes to something', ()
   expect(waits).toEqual([200, 400, 800, 1600, 3200, 5000, 5000])
   sources.took('a')
   expect(sources.failed()).toBe(200)
-  const sight = { isDown: (hostId: string) => hostId === 'c', isKept: () => true }
+  const isDown = (hostId: string): boolean => hostId === 'c'
+  const sight = { isDown, givesRows: (hostId: string) => !isDown(hostId), isKept: () => true }
   expect(sources.next(sight)).toEqual({ kind: 'from', hostId: 'b' })
   sources.took('b')
   expect(sources.next(sight)).toEqual({ kind: 'copied' })
 })
 
+test('a replica that runs and gives no rows is asked only where the others are not enough', () => {
+  const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+  const sources = new RangeSources({ ...task, keyspace: 'shop', range, share: 1 })
+  const without = (...mute: string[]) => {
+    const givesRows = (hostId: string): boolean => !mute.includes(hostId)
+    return sources.next({ isDown: () => false, givesRows, isKept: () => true })
+  }
+  expect(without('c')).toEqual({ kind: 'from', hostId: 'a' })
+  sources.took('a')
+  expect(without('c')).toEqual({ kind: 'from', hostId: 'b' })
+  expect(without('c', 'b')).toEqual({ kind: 'from', hostId: 'c' })
+})
+
 test('of a keyspace that was dropped nothing is waited for', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const sources = new RangeSources({ ...task, keyspace: 'shop', range, share: 1 })
-  const sight = { isDown: () => true, isKept: (keyspace: string) => keyspace !== 'shop' }
+  const sight = {
+    isDown: () => true,
+    givesRows: () => false,
+    isKept: (keyspace: string) => keyspace !== 'shop',
+  }
   expect(sources.next({ ...sight, isKept: () => true }).kind).toBe('waits')
   expect(sources.next(sight)).toEqual({ kind: 'copied' })
 })

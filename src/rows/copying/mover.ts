@@ -404,9 +404,12 @@ export class RangeSources {
   }
 
   /** What to do next. If the keyspace was dropped meanwhile the copy is complete. */
-  next(sight: Pick<CopySight, 'isDown' | 'isKept'>): NextSource {
-    if (!sight.isKept(this.task.keyspace)) return { kind: 'copied' }
-    return nextSource(this.task, this.done, (hostId) => sight.isDown(hostId))
+  next(sight: Pick<CopySight, 'isDown' | 'givesRows' | 'isKept'>): NextSource {
+    const { task, done } = this
+    if (!sight.isKept(task.keyspace)) return { kind: 'copied' }
+    const next = nextSource(task, done, (hostId) => !sight.givesRows(hostId))
+    // A replica whose disk is an old copy, or fails, is asked last: its refusal says what the copy waits for.
+    return next.kind === 'waits' ? nextSource(task, done, (hostId) => sight.isDown(hostId)) : next
   }
 
   took(from: HostId): void {
@@ -435,7 +438,7 @@ type NextSource =
 
 /**
  * @param done the sources that have been copied to the end
- * @param isDown whether gossip holds a member for dead
+ * @param isDown whether a member is of no use as a source
  */
 export function nextSource(
   task: Pick<CopyTask, 'source' | 'others' | 'quorums'>,

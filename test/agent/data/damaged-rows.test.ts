@@ -318,6 +318,7 @@ describe('a copy that waits for a damaged row', () => {
     ...{ self: idOf(self), epoch: 2, trusted: true },
     ...{ isUnderWay: () => true, isKept: () => true, objectionToRows: () => undefined },
     isDown: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && down.has(name)),
+    givesRows: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && !down.has(name)),
     addressOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId),
     nameOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId) ?? '',
   })

@@ -144,6 +144,10 @@ export class DataNode implements CopySight {
     return this.stage.down.has(hostId)
   }
 
+  givesRows(hostId: string): boolean {
+    return !this.isDown(hostId)
+  }
+
   objectionToRows(_: readonly Entry[], handing?: Handing): string | undefined {
     if (handing === undefined) return undefined
     this.handedBy.push(handing.epoch)

@@ -77,6 +77,7 @@ function sightOf(self: string): CopySight {
     isUnderWay: () => true,
     isKept: () => true,
     isDown: () => false,
+    givesRows: () => true,
     addressOf: () => 'there',
     nameOf: (hostId: string) => hostId,
     objectionToRows: () => undefined,
