@@ -11,7 +11,7 @@ import type { RoundTrips } from './probes/round-trip.js'
 import type { Clocks } from './table/clocks.js'
 import type { RefusedMembers } from './table/refused-members.js'
 import type { WallTime } from './table/wall-time.js'
-import { SELF, type Members, type RowNumber, type Table } from './table/members.js'
+import { NO_ROW, SELF, type Members, type RowNumber, type Table } from './table/members.js'
 import { isGone, type MemberState } from './precedence.js'
 
 /** Most present members of which a view names the observers. */
@@ -56,7 +56,12 @@ export function viewOf(parts: Parts, cluster: string, now: Millis): GossipView {
 /** The clocks that differ, and the members refused for theirs: each member once. */
 function clockViews({ members, clocks, refused }: Parts): ClockView[] {
   const differing = clocks.views(members.identity(SELF))
-  const views = differing.filter(({ hostId }) => !refused.has(hostId))
+  // One that is gone tells no time any more, and so would be named also after its clock was set right.
+  const isNamed = ({ hostId }: ClockView): boolean => {
+    const row = members.rowOfHost(hostId)
+    return !refused.has(hostId) && (row === NO_ROW || !isGone(members.state(row)))
+  }
+  const views = differing.filter(isNamed)
   for (const { hostId, name, generation } of refused.list) {
     const ahead = Math.round(generation * 1000 - clocks.time)
     views.push({ hostId, name, ahead, refused: true })

@@ -162,3 +162,15 @@ test.each([2, 5])(
     expect(blamed).toEqual([])
   },
 )
+
+test('the clock of one that was removed is not named, though it calls once more', () => {
+  const { world, hosts } = formed(4, { seed: 17 })
+  const [first, removed] = [nth(hosts, 0), nth(hosts, 3)]
+  world.crash(removed)
+  world.run(15_000)
+  world.tell(first, { kind: 'ban', hostId: removed.hostId, as: 'removed' })
+  world.run(5000)
+  restart(world, removed, -YEAR)
+  world.run(10_000)
+  expect(hosts.slice(0, 3).flatMap((host) => named(world, host))).toEqual([])
+})
