@@ -507,7 +507,8 @@ export class Chain {
     const { blocked } = proposals
     this.requests.work(record, blocked, now)
     const isBeside = learner.foreigners.length > 0
-    this.rules.work({ current, record, own, votes: voter.votes, blocked, isBeside, now })
+    const isOldCopy = voter.isMuted && voter.isChecked && !learner.isBehind && !log.isWriting
+    this.rules.work({ current, record, own, votes: voter.votes, isOldCopy, blocked, isBeside, now })
     this.memory.work(record, now)
     this.keepEphemeral(record)
     // What may be deleted, and what may be proposed?

@@ -477,11 +477,11 @@ export class Requests {
     const found = new Map(this.open.map((intent) => [intent.id, intent]))
     for (const { hostId, intents } of peers.wishers()) {
       const isThere = peers.isPresent(hostId)
-      const isGone = !isThere && peers.isEphemeral(hostId)
+      const isGone = !isThere && (peers.isEphemeral(hostId) || peers.isGone(hostId))
       for (const intent of intents) {
         // Only the agent that was asked would withdraw such a request if the node returned.
         if (!isThere && givenUpBy(intent.wish).length > 0) continue
-        // It would be a voter that never votes.
+        // It would be a voter that never votes. If it does start again, it asks anew.
         if (isGone && newcomerIn(intent.wish)?.hostId === hostId) continue
         found.set(intent.id, intent)
       }

@@ -106,6 +106,8 @@ export interface Sight {
   readonly own: Own
   /** Whether the disk works and is no old copy, so that this node could be a voter. */
   readonly votes: boolean
+  /** Whether the disk is an old copy, and has the newest record by now: an earlier one may not know that this node has joined. */
+  readonly isOldCopy: boolean
   readonly blocked: readonly Blocked[]
   /** Whether another ring has the name of this cluster. */
   readonly isBeside: boolean
@@ -127,7 +129,7 @@ export class Rules {
   private readonly lasting = new Map<Rule, { readonly value: string; readonly since: Millis }>()
   /** When the rules are asked again, if nothing changes until then. */
   private dueAt: Millis = NEVER
-  /** What the last answers followed from, at most eight things: the same ones give no others. */
+  /** What the last answers followed from, at most nine things: the same ones give no others. */
   private seen: readonly unknown[] = []
   /** Name or host id of the member to be replaced. One that was still joining hands on what it was about to do. */
   private replaces: string
@@ -153,7 +155,7 @@ export class Rules {
   }
 
   work(sight: Sight): void {
-    const { record, now, votes, blocked, isBeside } = sight
+    const { record, now, votes, isOldCopy, blocked, isBeside } = sight
     const { peers, requests } = this.parts
     const isMember = memberOf(record, this.self) !== undefined
     this.wasMember ||= isMember
@@ -162,7 +164,7 @@ export class Rules {
     const behind = blocked.map((each) => each.behind).join()
     const { presenceRevision, intentsRevision } = peers
     const heard = [presenceRevision, intentsRevision, facts, isBeside]
-    const seen = [record, requests.mine, votes, behind, ...heard]
+    const seen = [record, requests.mine, votes, isOldCopy, behind, ...heard]
     if (now < this.dueAt && seen.every((each, i) => each === this.seen[i])) return
     this.seen = seen
     this.dueAt = NEVER
@@ -234,6 +236,7 @@ export class Rules {
       return []
     }
     const identity = peers.identity(this.self)
+    if (sight.isOldCopy && identity !== undefined) this.refuseOldCopy(identity.name)
     // With a failing or old disk it would be a replica that answers nothing.
     if (!votes || identity === undefined || this.isUpToOthers(sight)) return []
     if (now < this.joinAt) {
@@ -398,6 +401,15 @@ export class Rules {
       reason: `this node keeps ${keeping(own)} beside it, and members of the ring ${theirs}: ${names}`,
       steps: [{ do: 'mend', how: 'Start it again with the same settings as the members' }],
     }
+  }
+
+  /** A failing disk may work again, and then its node joins. An old copy stays one. */
+  private refuseOldCopy(name: string): void {
+    const reason = 'its data directory is an old copy, with which a node never votes'
+    if (this.settings.replaces === '')
+      return this.refuse('join', { reason, steps: joiningAnew(name) })
+    const how = 'Start it again with the same settings, and with an empty data directory'
+    this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
   }
 
   /** Tells the operator once why this node cannot come in. */

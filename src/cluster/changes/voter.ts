@@ -127,6 +127,11 @@ export class RingVoter {
     return !this.muted && !this.outbox.refuses(ringKeys.vote)
   }
 
+  /** Whether the disk is an old copy. */
+  get isMuted(): boolean {
+    return this.muted
+  }
+
   // Ballots.
 
   prepare(from: HostId, ballot: Ballot, epoch: number): void {
