@@ -1,4 +1,5 @@
 /** An operator who knows nothing but what the doctor says at one agent, and does that, one finding after the other. */
+import { POLICY_BAR } from '../../src/cluster/changes/rules.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import type { RingChange } from '../../src/cluster/intent.js'
@@ -72,7 +73,7 @@ function typed(world: World, at: VirtualHost, argv: readonly string[]): string {
     const members = at.node?.view(world.now).members ?? []
     const dead = members.find(({ name, liveness }) => name === called && liveness === 'down')
     const hostId = dead?.hostId ?? called
-    world.tell(at, { kind: 'ban', hostId, as: 'removed' })
+    world.tell(at, { kind: 'ban', hostId, as: 'left' })
     return ''
   }
   const wish = wishOf(world, at, argv.slice(1))
@@ -109,9 +110,12 @@ function wishOf(
       const by = { hostId: seen.hostId, name, address, dc, rack, tokens, features }
       return { kind: 'replace', hostId, by, loseData }
     }
+    case 'rebalance':
+      return { kind: 'rebalance', bar: POLICY_BAR }
     case 'config':
       return { kind: 'upgrade', features: FEATURES }
     case 'doctor':
+    case 'status':
     case 'repair':
       return undefined
     default:

@@ -48,10 +48,8 @@ export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
 
 /** The time to found a ring. */
 const FOUNDING: Millis = 20_000
-/** The time to agree in the second phase. */
+/** The time to agree in the second phase, and after that for each change that has had to wait. */
 const CALM: Millis = 120_000
-/** The time for all that wait to join, one after the other. */
-const JOINING: Millis = 60_000
 /** The time without agreement after which an operator does something. */
 const ROUND: Millis = 8000
 /** The time after which a supervisor restarts an agent. */
@@ -359,13 +357,35 @@ export class RingRun {
     }
     const after = world.now - from
     if (agreed && this.scenario.advised === true) await this.advise()
-    // Nodes that had asked to join may have had to wait until now.
-    if (agreed) await world.flowUntil(() => checks.areIn && agree(world), JOINING, 250)
+    if (agreed && !(await this.admit())) {
+      checks.count('majorities lost')
+      return null
+    }
     if (agreed) checks.lookForLeft()
     if (agreed) checks.lookAtWishes()
     if (!agreed) checks.broken('liveness', world.host('n1'), `no agreement: ${standing(world)}`)
     else await this.readAll()
     return agreed ? after : null
+  }
+
+  /**
+   * Waits for nodes that have asked to join. All agree also in the pause between two changes, so those that wait come only now,
+   * one after the other, and the operator stays for them.
+   *
+   * @returns false where they do not come in, and no majority is left that could bring them
+   */
+  private async admit(): Promise<boolean> {
+    const { world, checks } = this
+    const views = () => world.live.flatMap(({ node }) => node?.ringView() ?? [])
+    const waiting = Math.max(1, ...views().map(({ intents }) => intents.length))
+    const until = world.now + waiting * CALM
+    while (world.now < until) {
+      if ((await world.flowUntil(() => checks.areIn && agree(world), ROUND, 250)) !== undefined)
+        return true
+      // A newcomer that waits for nothing is not helped: it has to join, or to be told why it does not.
+      if (views().some(({ holds }) => holds.length > 0)) await this.tidyUp()
+    }
+    return this.salvageable
   }
 
   /** Does what the doctor says, until it has nothing more to say. */
@@ -469,8 +489,10 @@ export class RingRun {
     if (outside !== undefined || engine?.perRow !== undefined) return
     const state: { saved?: Saved; by?: VirtualHost } = {}
     const save = (): void => {
+      if (state.saved !== undefined) return
       const host = world.live.find(({ node }) => node?.trusted === true)
-      if (state.saved !== undefined || host === undefined) return
+      // All may have started a moment ago, and still ask each other whether their disks are their last.
+      if (host === undefined) return world.after(AGAIN, save)
       const then = (saved: Saved): void => {
         if (saved === undefined) world.after(AGAIN, save)
         else Object.assign(state, { saved, by: host })

@@ -209,3 +209,35 @@ test('a voter whose disk refuses a vote is not replaced as an earlier copy of it
   expect(counts['writes refused']).toBeGreaterThan(0)
   expect(run.world.hosts.map(({ name }) => name)).toEqual(names(4))
 })
+
+test('a newcomer copies from the others where its source has an old disk', async () => {
+  const scenario: RingScenario = {
+    ...{ name: 'copied beside an old disk', founders: 4, tokens: 4, copies: 3, disk: 4 },
+    ...{ nodes: names(5).map(node), writes: 0, trouble: 12_000 },
+    load: { clients: 2, keys: 12, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    steps: [
+      { at: 1000, act: { kind: 'restart', nodes: ['n4'], disk: 'old' } },
+      { at: 2000, act: { kind: 'start', nodes: ['n5'] } },
+    ],
+  }
+  const run = new RingRun(scenario, 1)
+  const { violations, counts } = await run.run(true)
+  expect(violations).toEqual([])
+  expect(counts).toMatchObject({ 'nodes muted': 1, 'copies merged': 1 })
+  // No operator had to stop it.
+  expect(run.world.host('n4').node).toBeDefined()
+})
+
+test('the snapshot of a run waits for nodes that have all just started', async () => {
+  const scenario: RingScenario = {
+    ...{ name: 'all start in the calm', founders: 2, tokens: 4, copies: 2, disk: 4 },
+    ...{ nodes: names(2).map(node), writes: 0, trouble: 2000 },
+    load: { clients: 1, keys: 4, pause: 250 },
+    links: [{ link: { delay: { kind: 'uniform', from: 60, to: 120 }, loss: 0 } }],
+    steps: [{ at: 0, act: { kind: 'crash', nodes: names(2) } }],
+  }
+  const { violations, counts } = await runRing(scenario, 1)
+  expect(violations).toEqual([])
+  expect(counts.snapshots).toBe(1)
+})
