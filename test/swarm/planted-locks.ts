@@ -114,7 +114,7 @@ export const plantedInLocks: readonly Planted[] = [
     seed: 9,
     quick: true,
     file: 'cluster/locks/voter.ts',
-    right: `const isAgain = ballot === highest && last === to.host`,
+    right: `const isAgain = ballot === highest && last?.host === to.host && last.life === to.life`,
     wrong: `const isAgain = ballot === highest`,
   },
   {

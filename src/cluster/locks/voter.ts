@@ -565,10 +565,11 @@ export class Voter {
     const session = value.holder?.session
     const closed = session !== undefined && this.sessions.isOver(session, now)
     const isFree = session === undefined || session.host === to.host || closed
-    // Two agents may choose the same number: only the first of them is promised it, however often it asks.
-    const isAgain = ballot === highest && last === to.host
+    // Two agents may choose the same number: only the first of them is promised it, however often it asks. An agent
+    // that was started again counts as another one, for its earlier life may have proposed something else in this ballot.
+    const isAgain = ballot === highest && last?.host === to.host && last.life === to.life
     const promised = (ballot > highest || isAgain) && (insists || isFree)
-    if (promised) this.registers.promise(name, ballot, to.host)
+    if (promised) this.registers.promise(name, ballot, to)
     const top = promised ? ballot : highest
     const answer = { kind: 'state', name, ballot, promised, top, at, value, closed } as const
     if (promised && !this.isBelowCeiling(ballot)) replies.onceStored.push(answer)
@@ -822,7 +823,7 @@ interface Register {
   /** The highest ballot that was promised. */
   promised: number
   /** Who asked for it; undefined after a restart, and where it came with an acceptance. */
-  to?: HostId | undefined
+  to?: Asker | undefined
   /** The ballot in which the value was accepted. */
   at: number
   value: LockValue
@@ -858,7 +859,7 @@ export class Registers {
     return promised < this.base ? { ...found, promised: this.base, to: undefined } : { ...found }
   }
 
-  promise(name: string, ballot: number, to: HostId): void {
+  promise(name: string, ballot: number, to: Asker): void {
     this.highest = Math.max(this.highest, ballot)
     const found = this.find(name)
     if (found === undefined)

@@ -1,5 +1,6 @@
-/** Voters that start again one after the other. */
+/** Agents and voters that start again. */
 import { expect, test } from '@jest/globals'
+import { readLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { Stage } from './stage.js'
 
 test('once a voter that has started is quiet no more, another one may stop', () => {
@@ -44,3 +45,28 @@ test.each([1500, 1650, 1800])(
     expect(stage.told('lock.granted', next)).toEqual([])
   },
 )
+
+test('an agent that starts again is not promised the ballot in which it has proposed before', () => {
+  const stage = new Stage(4, 3)
+  const { world } = stage
+  const { network } = world
+  // All voters promise the first ballot, and only n1 hears its proposal.
+  network.onSent = ({ from, bytes }) => {
+    const body = readLockMessage(bytes)?.body
+    if (body?.kind === 'asks' && body.asks[0]?.kind === 'accept')
+      network.passes = (sender, to) => sender !== from || to.name === 'n1'
+  }
+  stage.ask('n4', 'doc')
+  world.run(50)
+  world.crash(stage.host('n4'))
+  network.onSent = undefined
+  network.passes = (from, to) => from.name !== 'n1' && to.name !== 'n1'
+  world.start(stage.host('n4'))
+  const held = stage.ask('n4', 'doc')
+  stage.granted(held, 5000)
+  network.passes = () => true
+  const other = stage.ask('n1', 'doc')
+  world.run(3000)
+  expect(stage.told('lock.lost', held)).toEqual([])
+  expect(stage.told('lock.granted', other)).toEqual([])
+})
