@@ -82,7 +82,7 @@ export class FileWatch {
   }
 }
 
-/** A name, and where it leads, link by link. */
+/** A name and where it leads, link by link, and the links among the folders on the way. */
 function placesOf(path: string): string[] {
   const places = [resolve(path)]
   try {
@@ -97,5 +97,17 @@ function placesOf(path: string): string[] {
   } catch {
     // It is missing.
   }
-  return places
+  return [...places, ...places.flatMap(linksAbove)]
+}
+
+function linksAbove(path: string): string[] {
+  const folder = dirname(path)
+  if (folder === path) return []
+  try {
+    readlinkSync(folder)
+    return [folder, ...linksAbove(folder)]
+  } catch {
+    // It is no link, or missing.
+    return linksAbove(folder)
+  }
 }

@@ -65,3 +65,15 @@ test.each([
   })
   await seen(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
 })
+
+test('a file is watched in the folder that a link on its way leads to now', async () => {
+  for (const folder of ['srv', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
+  symlinkSync('srv', join(base, 'current'))
+  symlinkSync('../current/tokens', join(base, 'etc/tokens'))
+  const seen = watching('etc/tokens')
+  await seen(() => {
+    symlinkSync('new', join(base, 'next'))
+    renameSync(join(base, 'next'), join(base, 'current'))
+  })
+  await seen(() => writeFileSync(join(base, 'new/tokens'), 'fewer'))
+})
