@@ -65,6 +65,17 @@ describe('founding', () => {
     ])
   })
 
+  test('by an operator needs no more agents than are there, though they expect more', () => {
+    const world = new World({ seed: 1, expect: 3 })
+    const hosts = world.boot(2)
+    world.run(3000)
+    world.tell(nth(hosts, 0), { kind: 'found' })
+    settle(world, hosts, ({ members }) => members.length === 2)
+    const late = world.add('n3')
+    world.start(late, world.seedsOf(late))
+    settle(world, world.hosts, ({ members }) => members.length === 3)
+  })
+
   test('by an operator goes on when another agent comes meanwhile', () => {
     for (let seed = 1; seed <= 4; seed++) {
       const world = new World({ seed })

@@ -182,10 +182,12 @@ export class Founding {
     if (answer !== undefined) this.answers.set(ticket, answer)
   }
 
-  /** Whether a first record lists this node, and as many members as this node was told to expect. */
+  /**
+   * Whether a first record lists this node. By themselves founders list only those who expect as many as they do, so
+   * another number of members is an operator's word, which counts for all.
+   */
   private agrees({ record }: EncodedRecord): boolean {
-    const named = record.members.some(({ hostId }) => hostId === this.self)
-    return named && (this.expect === 0 || this.expect === record.members.length)
+    return record.members.some(({ hostId }) => hostId === this.self)
   }
 
   /** The founders as this node sees them: the members of its pledge, or the first waiting nodes. */
