@@ -86,7 +86,6 @@ const PEERS_MAX = 1024
 interface Part {
   readonly bytes: Uint8Array
   sending: number
-  sentAt: Millis
 }
 
 interface Outgoing {
@@ -95,7 +94,8 @@ interface Outgoing {
   readonly of: number
   /** The parts that have not arrived, by place; at most FRAGMENTS_MAX. */
   readonly parts: Map<number, Part>
-  sendings: number
+  /** When each sending was, the first one first; bounded by what is sent within PATIENCE. */
+  readonly sendings: Millis[]
   /** How often no receipt came in time, since the last one. */
   silences: number
   readonly endsAt: Millis
@@ -135,13 +135,9 @@ export class Fragments {
   send(to: Address, bytes: Uint8Array, now: Millis): void {
     const parts = new Map<number, Part>()
     for (let from = 0; from < bytes.length; from += this.most)
-      parts.set(parts.size, {
-        bytes: bytes.subarray(from, from + this.most),
-        sending: 0,
-        sentAt: 0,
-      })
+      parts.set(parts.size, { bytes: bytes.subarray(from, from + this.most), sending: 0 })
     const number = ++this.last
-    const message = { number, to, of: parts.size, parts, sendings: 0, silences: 0 }
+    const message = { number, to, of: parts.size, parts, sendings: [], silences: 0 }
     const outgoing = { ...message, endsAt: now + PATIENCE, againAt: NEVER }
     this.outgoing.set(number, outgoing)
     dropOldest(this.outgoing, MESSAGES_MAX)
@@ -209,11 +205,11 @@ export class Fragments {
   private confirmed({ message: number, sending, has }: Receipt, now: Millis): void {
     const message = this.outgoing.get(number)
     if (message === undefined) return
-    const { parts, to } = message
-    for (const [place, part] of parts) {
-      if (part.sending === sending) this.took(to, now - part.sentAt)
-      if (has.length === 0 || isSet(has, place)) parts.delete(place)
-    }
+    const { parts, to, sendings } = message
+    // Also where the part was sent again meanwhile: else a trip that is longer than the wait is never learnt.
+    const sentAt = sendings[sending - 1]
+    if (sentAt !== undefined) this.took(to, now - sentAt)
+    for (const place of parts.keys()) if (has.length === 0 || isSet(has, place)) parts.delete(place)
     message.silences = 0
     if (parts.size === 0) this.outgoing.delete(number)
     else this.proceed(message, sending, now)
@@ -231,8 +227,7 @@ export class Fragments {
 
   private put(message: Outgoing, place: number, part: Part, now: Millis): void {
     const { number, to, of } = message
-    part.sending = ++message.sendings
-    part.sentAt = now
+    part.sending = message.sendings.push(now)
     const fragment = { message: number, sending: part.sending, place, of, bytes: part.bytes }
     this.outbox.send(to, encoded(Fragment, fragment, this.most + HEAD_BYTES))
   }

@@ -104,3 +104,19 @@ test('of messages that are too large together one gives way', () => {
   const whole = [1, 2].flatMap((message) => hear(message, of - 1) ?? [])
   expect(whole.map(({ length }) => length)).toEqual([of * bytes.length])
 })
+
+test('over a long link that loses nothing, short messages are soon sent only once', () => {
+  const [near, far] = [1, 75].map((delay) => {
+    const stage = new Stage(4, 3, { link: { delay: { kind: 'uniform', from: delay, to: delay } } })
+    const { world } = stage
+    let sent = 0
+    world.network.onSent = () => void sent++
+    for (const query of [1, 2]) {
+      sent = 0
+      world.tell(stage.host('n4'), { kind: 'lock.read', query, name: NAME, seen: 0, waits: false })
+      world.run(1000)
+    }
+    return sent
+  })
+  expect(far).toBe(near)
+})
