@@ -271,6 +271,7 @@ export class Claims {
     for (const name of behind) {
       this.tellHeld(name)
       this.tellRival(name, now)
+      this.tellStuck(name, now)
     }
     return undefined
   }
@@ -282,8 +283,7 @@ export class Claims {
     if (this.seats === undefined) return this.tellWaiting(name, 'ring', null)
     this.lease.need(now)
     const isLeased = this.lease.isValid(now)
-    if (!isLeased)
-      this.leaseDue = Math.min(this.leaseDue, Math.max(now, this.lease.opensAt) + SESSION_PATIENCE)
+    if (!isLeased) this.awaitLease(now)
     // The lock may be on its way back: the next caller's turn comes after that.
     if (this.attempts.has(name)) return
     const attempt = this.begin(name, first.note, null)
@@ -532,7 +532,7 @@ export class Claims {
     const heard = phase === 'prepare' ? states.size : accepted.size + outranked.size
     const isLost = attempt.ballot !== 0 && phase !== 'wait' && heard < this.needed
     if (isLost) attempt.late++
-    if (isLost && ++attempt.unanswered === SILENT)
+    if (isLost && ++attempt.unanswered >= SILENT)
       this.outcomes.push({ kind: 'waiting', name: attempt.name, why: 'majority', value: null })
     this.prepare(attempt, now, attempt.insists && phase !== 'wait')
   }
@@ -601,6 +601,10 @@ export class Claims {
         this.disown(name, token, now)
   }
 
+  private awaitLease(now: Millis): void {
+    this.leaseDue = Math.min(this.leaseDue, Math.max(now, this.lease.opensAt) + SESSION_PATIENCE)
+  }
+
   private keepLease(now: Millis): void {
     if (this.attempts.size + this.held.size + this.callers.size > 0) this.idleSince = now
     else if (now - this.idleSince > this.ttl * LINGER) this.lease.rest()
@@ -625,6 +629,7 @@ export class Claims {
       pause(attempt)
     }
     this.lease.begin(now, lost.length > 0 ? now + PARTING : now)
+    if (this.attempts.size > 0) this.awaitLease(now)
     // Locks on their way back count as returned: the voters free them with the session in any case.
     for (const name of this.returning.keys()) this.tellReturned(name)
     for (const name of lost) {
@@ -711,6 +716,13 @@ export class Claims {
   private tellHeld(name: string): void {
     const value = this.held.get(name)
     if (value !== undefined) this.tellWaiting(name, 'held', value)
+  }
+
+  /** Tells the callers that stand in line behind one that cannot even ask for the lock. */
+  private tellStuck(name: string, now: Millis): void {
+    if (this.seats === undefined) this.tellWaiting(name, 'ring', null)
+    else if (this.queues.get(name)?.why === 'majority' && !this.lease.isValid(now))
+      this.tellWaiting(name, 'majority', null)
   }
 
   /** Tells the callers whose reason for waiting has changed; a new holder only those within NEAR. */
@@ -865,6 +877,8 @@ interface Holder {
   readonly since: Millis
   /** When the session ends by each voter's clock, unless it is renewed; bounded by the committee. */
   readonly overAt: Map<HostId, Millis>
+  /** Voters that have answered the last question with: its ttl is over. */
+  readonly expired: Set<HostId>
   /** Voters that have closed the session: for good, as long as their committee sits. */
   readonly closed: Set<HostId>
   /** The pause before the voters are asked anew, where one of them has closed the session. */
@@ -907,6 +921,7 @@ export class LockHolders {
       names: new Set(),
       since: now,
       overAt: new Map(),
+      expired: new Set(),
       closed: new Set(),
       pause: SILENCE_APART,
       closing: false,
@@ -977,22 +992,34 @@ export class LockHolders {
     const wasInDoubt = this.isInDoubt(session, now)
     // What is over stays over since the first answer that said so.
     holder.overAt.set(from, left > 0 ? now + left : Math.min(holder.overAt.get(from) ?? now, now))
+    if (left === 0) holder.expired.add(from)
     if (close && left === 0) holder.closed.add(from)
     if (holder.closed.size >= majority(this.voters.length)) return 'closed'
     const over = this.overAt(holder)
-    if (over === undefined || (over <= now && holder.closing)) return undefined
-    holder.askAt = over <= now ? now : over + this.random.between(0, SILENCE_APART)
+    if (over === undefined) return undefined
+    if (over > now) holder.askAt = over + this.random.between(0, SILENCE_APART)
+    else if (this.hasExpired(holder) && !holder.closing) holder.askAt = now
+    // Others have not answered, and may be down: this voter may be needed for a majority.
+    else if (left > 0) holder.askAt = Math.min(holder.askAt, now + left)
     this.askAt = Math.min(this.askAt, holder.askAt)
     return wasInDoubt && over > now ? 'lasts' : undefined
   }
 
   private ask(holder: Holder, now: Millis): void {
-    const over = this.overAt(holder)
-    const close = over !== undefined && over <= now
+    const close = this.hasExpired(holder)
+    holder.expired.clear()
     holder.closing = close
     holder.askAt = now + SILENCE_PATIENCE
     for (const voter of this.voters)
       this.outbox.say(voter, { kind: 'silent', session: holder.session, close })
+  }
+
+  /**
+   * Whether the voters may be asked to close the session. A single one that does not hear a living holder would close it
+   * for good, and the holder could not do without any of the others.
+   */
+  private hasExpired({ expired }: Holder): boolean {
+    return expired.size >= majority(this.voters.length)
   }
 
   /** When the session ends for a majority; undefined before that many voters have answered. */

@@ -18,6 +18,7 @@ import { flag, parse, struct, varint, type Infer } from '../../base/codec.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { countFirst } from '../../base/place.js'
+import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import { bytesOf } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
@@ -540,7 +541,7 @@ export class Voter {
     for (const ask of asks) {
       if (ask.kind === 'prepare') this.prepare(to, ask, replies, now)
       else if (ask.kind === 'accept') this.accept(to.host, ask, replies, now)
-      else if (ask.kind === 'wait') this.wait(to.host, ask)
+      else if (ask.kind === 'wait') this.wait(to.host, ask, now)
       else {
         this.queues.leave(ask.name, to.host)
         this.turns.leave(ask.name, to.host)
@@ -606,8 +607,8 @@ export class Voter {
     this.tellFree(name, now)
   }
 
-  private wait(from: HostId, { name, token, session }: AskOf<'wait'>): void {
-    const hasRoom = this.queues.join(name, from)
+  private wait(from: HostId, { name, token, session }: AskOf<'wait'>, now: Millis): void {
+    const hasRoom = this.queues.join(name, from, now)
     const { value } = this.registers.get(name)
     // The others have granted it again, and this voter has missed that.
     if (token > value.token) this.offers.delete(name)
@@ -724,7 +725,8 @@ export class Voter {
     const names = this.registers.names(behind, prefix, most, lasts)
     const locks = names.flatMap((name): ListedLock[] => {
       const { token, holder } = this.registers.get(name).value
-      return holder === null ? [] : [{ name, token, holder, waiting: this.queues.length(name) }]
+      const waiting = this.waiting(name, now).length
+      return holder === null ? [] : [{ name, token, holder, waiting }]
     })
     this.outbox.say(to, { kind: 'listed', query, locks, more: names.length === most })
   }
@@ -732,8 +734,14 @@ export class Voter {
   private look(to: HostId, { query, name }: BodyOf<'look'>, now: Millis): void {
     const { value } = this.registers.get(name)
     const silence = value.holder && this.sessions.silence(value.holder.session, now)
-    const sight: VoterSight = { voter: this.self, value, silence, waiting: this.queues.hosts(name) }
+    const sight: VoterSight = { voter: this.self, value, silence, waiting: this.waiting(name, now) }
     this.outbox.say(to, { kind: 'looked', query, sight })
+  }
+
+  /** An agent that waits asks again within each ttl of the holder: one that has not for two has ended. */
+  private waiting(name: string, now: Millis): readonly HostId[] {
+    const ttl = this.registers.get(name).value.holder?.session.ttl ?? TTL_MAX
+    return this.queues.hosts(name, now - 2 * ttl)
   }
 
   // ---- The disk ----
@@ -1074,6 +1082,7 @@ interface Offer {
 interface Waiter {
   /** How often the agent was told that the lock is free, since it last asked for it. */
   told: number
+  askedAt: Millis
 }
 
 /** Most waiting agents, over all locks. A further one is not told of a free lock, and asks again by itself. */
@@ -1084,6 +1093,9 @@ const TOLD = 3
 const TOLD_IN_VAIN = 3
 /** Most locks that a holder is asked for with one renewal; the rest follow with the next. */
 const WANTED = 16
+/** Bytes that the smallest datagram has for them, and those of one beside its name. */
+const WANTED_BYTES = 380
+const GRANT_BYTES = 10
 
 /**
  * The agents that wait for locks, in the order in which they came. It is kept in memory alone: waiting
@@ -1097,13 +1109,15 @@ export class Queues {
   private readonly wanted = new Map<HostId, Map<string, number>>()
 
   /** @returns whether there is room for the agent */
-  join(name: string, host: HostId): boolean {
+  join(name: string, host: HostId, now: Millis): boolean {
     const line = this.lines.get(name) ?? new LinkedQueue<HostId, Waiter>()
     const waiter = line.get(host)
-    if (waiter !== undefined) waiter.told = 0
-    else if (this.count === WAITING_MAX) return false
+    if (waiter !== undefined) {
+      waiter.told = 0
+      waiter.askedAt = now
+    } else if (this.count === WAITING_MAX) return false
     else {
-      line.add(host, { told: 0 })
+      line.add(host, { told: 0, askedAt: now })
       this.lines.set(name, line)
       this.count++
     }
@@ -1121,8 +1135,10 @@ export class Queues {
     return this.lines.get(name)?.size ?? 0
   }
 
-  hosts(name: string): readonly HostId[] {
-    return [...(this.lines.get(name) ?? [])].map(([host]) => host)
+  /** Those in line that have asked since this time. */
+  hosts(name: string, since: Millis): readonly HostId[] {
+    const line = [...(this.lines.get(name) ?? [])]
+    return line.filter(([, { askedAt }]) => askedAt >= since).map(([host]) => host)
   }
 
   names(): IterableIterator<string> {
@@ -1151,10 +1167,16 @@ export class Queues {
   takeWanted(holder: HostId): readonly LockGrant[] {
     const wanted = this.wanted.get(holder)
     if (wanted === undefined) return []
-    const told = [...wanted].slice(0, WANTED)
-    for (const [name] of told) wanted.delete(name)
+    const told: LockGrant[] = []
+    let room = WANTED_BYTES
+    for (const [name, token] of wanted) {
+      room -= utf8Length(name) + GRANT_BYTES
+      if (room < 0 || told.length === WANTED) break
+      told.push({ name, token })
+      wanted.delete(name)
+    }
     if (wanted.size === 0) this.wanted.delete(holder)
-    return told.map(([name, token]) => ({ name, token }))
+    return told
   }
 
   forgetHolder(holder: HostId): void {

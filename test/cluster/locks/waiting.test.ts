@@ -1,6 +1,8 @@
-/** Agents in line for a lock, of which some have died. */
+/** Agents in line for a lock: what they are told, what they cause, and those of them that have died. */
 import { expect, test } from '@jest/globals'
-import { Stage } from './stage.js'
+import { LOCK_NAME_BYTES } from '../../../src/cluster/locks/lock.js'
+import { DATAGRAM_MAX } from '../../../src/gossip/dissemination/message-sender.js'
+import { Stage, TTL } from './stage.js'
 
 test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', (dead) => {
   const stage = new Stage(dead + 5, 3)
@@ -24,4 +26,63 @@ test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', 
   const then = stage.world.now
   stage.release(`n${dead + 4}`, last)
   expect(stage.granted(next, 60_000).at - then).toBeLessThan(50)
+})
+
+test('an agent that has died in line is soon counted no more', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  stage.granted(stage.ask('n1', 'doc'))
+  for (const name of ['n4', 'n5']) stage.ask(name, 'doc')
+  world.run(100)
+  world.crash(stage.host('n5'))
+  world.run(3 * TTL)
+  world.tell(stage.host('n2'), { kind: 'lock.list', query: 1, after: '', prefix: '', most: 10 })
+  world.run(100)
+  expect(world.told.at(-1)?.event).toMatchObject({ locks: [{ waiting: 1 }] })
+  world.tell(stage.host('n2'), { kind: 'lock.look', query: 2, name: 'doc' })
+  world.run(100)
+  const sight = { waiting: world.idsOf(['n4']) }
+  expect(world.told.at(-1)?.event).toMatchObject({ sights: [sight, sight, sight] })
+})
+
+test('who waits is told when the voters lose their majority, and so is whoever comes behind it', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  const reasons = (claim: number) => stage.told('lock.waiting', claim).map(({ why }) => why)
+  stage.granted(stage.ask('n4', 'doc'))
+  const first = stage.ask('n5', 'doc')
+  world.run(100)
+  for (const name of ['n1', 'n2']) world.crash(stage.host(name))
+  world.run(2 * TTL)
+  expect(reasons(first)).toEqual(['held', 'majority'])
+  expect(reasons(stage.ask('n5', 'doc'))).toEqual(['majority'])
+})
+
+test('a voter that did not hear a living holder for a while answers it again, though others wait', () => {
+  const stage = new Stage(3, 3)
+  const { world } = stage
+  const held = stage.ask('n1', 'doc')
+  stage.granted(held)
+  stage.ask('n2', 'doc')
+  world.network.passes = (from, to) => from.name !== 'n1' || to.name !== 'n3'
+  world.run(3 * TTL)
+  world.network.passes = () => true
+  world.run(TTL)
+  world.crash(stage.host('n2'))
+  world.run(2 * TTL)
+  expect(stage.told('lock.lost', held)).toEqual([])
+})
+
+test('the answer to a renewal fits into a datagram, however long the names that others wait for', () => {
+  const stage = new Stage(5, 3)
+  let longest = 0
+  stage.world.network.onSent = ({ bytes, via }) => {
+    if (via === 'datagram') longest = Math.max(longest, bytes.length)
+  }
+  const names = Array.from({ length: 16 }, (_, index) => `${index}`.padEnd(LOCK_NAME_BYTES, 'x'))
+  for (const name of names) stage.granted(stage.ask('n4', name))
+  for (const name of names) stage.ask('n5', name)
+  stage.world.run(TTL)
+  expect(longest).toBeGreaterThan(LOCK_NAME_BYTES)
+  expect(longest).toBeLessThanOrEqual(DATAGRAM_MAX)
 })
