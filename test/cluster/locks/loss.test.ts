@@ -110,7 +110,9 @@ test('over a long link that loses nothing, short messages are soon sent only onc
     const stage = new Stage(4, 3, { link: { delay: { kind: 'uniform', from: delay, to: delay } } })
     const { world } = stage
     let sent = 0
-    world.network.onSent = () => void sent++
+    world.network.onSent = () => {
+      sent++
+    }
     for (const query of [1, 2]) {
       sent = 0
       world.tell(stage.host('n4'), { kind: 'lock.read', query, name: NAME, seen: 0, waits: false })
