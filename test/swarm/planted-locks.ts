@@ -91,6 +91,11 @@ export const plantedInLocks: readonly Planted[] = [
         right: `return holder !== undefined && holder.closed.size >= majority(this.voters.length)`,
         wrong: `return holder !== undefined && holder.closed.size > 0`,
       },
+      {
+        file: 'cluster/locks/claims.ts',
+        right: `return expired.size >= majority(this.voters.length)`,
+        wrong: `return expired.size > 0`,
+      },
     ],
   },
   {
