@@ -64,7 +64,6 @@ export const plantedInLocks: readonly Planted[] = [
   },
   {
     bug: 'nobody looks at the lease again after a grant',
-    seed: 111,
     quick: true,
     file: 'cluster/locks/claims.ts',
     right: `    if (!this.lease.isValid(now) || proposed === null) return pause(attempt)`,
