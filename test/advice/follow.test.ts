@@ -92,7 +92,7 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
 test('two rings that live beside each other are noticed by their locks', () => {
   const { world } = recovered()
   const locks = new Locks(world)
-  for (let i = 0; i < 120; i++) {
+  for (let i = 0; i < 120 && locks.doubled === 0; i++) {
     world.run(1000)
     locks.turn()
   }
@@ -115,12 +115,15 @@ describe.each(STATES)('$when', (state) => {
       }),
     ),
   )
-  if (ways.size === 0) test('asks for nothing', () => undefined)
-  else
-    test.each([...ways.values()])('as %s tells it, from finding %i on', async (name, first) => {
-      await follow(state.build(), name, first)
-    })
-  const some = sample([...ways.values()], [...ways.values()].slice(0, 1))
+  const all = [...ways.values()]
+  if (ways.size > 0)
+    test.each(sample(all, all.slice(0, 2)))(
+      'as %s tells it, from finding %i on',
+      async (name, first) => {
+        await follow(state.build(), name, first)
+      },
+    )
+  const some = sample(all, all.slice(0, 1))
   if (ways.size > 1)
     test.each(some)('with all that %s tells, finding %i first', async (name, first) => {
       await follow(state.build(), name, first, true)

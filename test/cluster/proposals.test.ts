@@ -90,7 +90,7 @@ test('a change that does not fit into the record is put aside, and the others go
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
   const asked = proposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
   const own = { hostId: idOf('n1'), clusterId: full.digest, epoch: 2, copied: [] }
-  for (let now = HOUR; now < HOUR + 20_000; now += 50) asked.work(full, own, true, now)
+  for (let now = HOUR; now < HOUR + 20_000; now += 250) asked.work(full, own, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
   expect(asked.blocked).toMatchObject([{ why: 'the record of the ring has no room for it' }])

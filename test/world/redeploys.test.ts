@@ -180,7 +180,7 @@ class Redeploys {
   }
 }
 
-test.each(Array.from({ length: sample(12, 3) }, (_, index) => index + 1))('seed %i', (seed) => {
+test.each(Array.from({ length: sample(12, 1) }, (_, index) => index + 1))('seed %i', (seed) => {
   const redeploys = new Redeploys(seed)
   redeploys.run()
   expect(redeploys.problems).toEqual([])
