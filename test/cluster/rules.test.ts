@@ -31,7 +31,16 @@ function asking(called: string, replaces = '') {
   const own = { hostId, clusterId: '', epoch: 0, copied: [] }
   const kinds = (now: number, votes = true, current = ring): string[] => {
     requests.work(current.record, [], now)
-    rules.work({ current, record: current.record, own, votes, blocked: [], isBeside: false, now })
+    rules.work({
+      current,
+      record: current.record,
+      own,
+      votes,
+      isOldCopy: false,
+      blocked: [],
+      isBeside: false,
+      now,
+    })
     return requests.mine.map(({ wish }) => wish.kind)
   }
   return { requests, kinds, rules, outbox }

@@ -1,6 +1,7 @@
 /** Changes of the ring, decided by whoever is there: no leader, no sleep, and never by a minority. */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
+import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
 import { nth, tales } from './story.js'
