@@ -5,6 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { CHANGES_MAX } from '../../src/cluster/locks/lock.js'
+import { PARTING } from '../../src/cluster/locks/times.js'
 import type { LockAct, LockScenario, LockStep, TextLoad } from './lock-scenario.js'
 
 const KINDS = [
@@ -70,6 +71,9 @@ const MOURNED_AT = 5
 /** In one seed of so many the agents keep nothing, and their ring ends. */
 const ENDS_EVERY = 16
 const ENDS_AT = 7
+/** In one seed of so many an agent is started again in the midst of its first ballot. */
+const CUT_SHORT_EVERY = 32
+const CUT_SHORT_AT = 27
 /** What befalls only agents with a disk: the others never start again as what they were. */
 const OF_DISKS: readonly LockAct['kind'][] = ['restart', 'hand over', 'disk', 'writes']
 const NO_TEXTS: TextLoad = { writers: 0, pause: 0 }
@@ -104,6 +108,7 @@ export function drawLocks(seed: number): LockScenario {
   }
   if (seed % CROWD_EVERY === TEXTS_AT) return crowded(drawn)
   if (seed % ENDS_EVERY === ENDS_AT) return ending(random.fork('end'), drawn)
+  if (seed % CUT_SHORT_EVERY === CUT_SHORT_AT) return cutShort(random.fork('cut short'), drawn)
   const turns = random.fork('turns')
   return theme === LEASES && count > 3 && turns.int(2) === 0 ? inTurns(turns, drawn) : drawn
 }
@@ -117,6 +122,28 @@ function ending(random: Random, drawn: LockScenario): LockScenario {
   })
   const others = drawn.steps.filter(({ act }) => !OF_DISKS.includes(act.kind))
   return { ...drawn, steps: [...others, ...ends].sort((a, b) => a.at - b.at) }
+}
+
+/**
+ * An agent is started again when only one voter has heard the last message of its first ballot. The voters do not reach each
+ * other until its next life has asked, so nobody else has a ballot in between, and both lives choose the same number.
+ */
+function cutShort(random: Random, drawn: LockScenario): LockScenario {
+  const voters = ['n1', 'n2', 'n3']
+  const nodes = ['n4']
+  const by = random.between(50, 150)
+  const cutAt = random.between(0.5, 2.5) * by
+  const span = random.between(1, 2) * by
+  const apart = cutAt + span + PARTING + random.between(0, TTL)
+  const steps: LockStep[] = [
+    { at: 0, act: { kind: 'cut', from: voters, to: voters, span: apart } },
+    { at: 0, act: { kind: 'lag', from: voters, to: nodes, by, span: cutAt + span } },
+    { at: cutAt, act: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span } },
+    { at: cutAt + span, act: { kind: 'restart', nodes, disk: 'kept' } },
+  ]
+  const load = { callers: 1, names: 1, once: 0, hold: 5 * TTL, pause: 20, hasty: 0 }
+  const agents = [...voters, ...nodes]
+  return { ...drawn, agents, voters: 3, load, clocks: [], steps, trouble: apart + TTL }
 }
 
 function crowded(drawn: LockScenario): LockScenario {

@@ -122,6 +122,14 @@ export const plantedInLocks: readonly Planted[] = [
     wrong: `const isAgain = ballot === highest`,
   },
   {
+    bug: 'an agent that starts again is promised the ballot of its earlier life',
+    seed: 59,
+    quick: true,
+    file: 'cluster/locks/voter.ts',
+    right: ` && last.life === to.life`,
+    wrong: ``,
+  },
+  {
     bug: 'an answer without a promise counts as one',
     seed: 9,
     quick: true,
