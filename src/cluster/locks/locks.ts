@@ -182,7 +182,7 @@ export class Locks {
       for (const host of this.writes.keys())
         if (!seats.before.includes(host)) this.writes.delete(host)
     this.seats = seats
-    this.voter.seat(seats, now)
+    this.voter.seat(seats, features, now)
     this.claims.seat(seats, now)
     this.texts.seat(seats, now)
   }

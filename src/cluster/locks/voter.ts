@@ -20,6 +20,7 @@ import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { countFirst } from '../../base/place.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
+import { EPHEMERAL_LEVEL } from '../record/features.js'
 import { bytesOf } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
 import type { ListedLock, VoterSight } from './lock-event.js'
@@ -210,6 +211,7 @@ export class Voter {
   private readonly members: VoterMembers
   private readonly outbox: LockOutbox
   private seats: LockVoters | undefined
+  private features = 0
   private phase: Phase = 'away'
   /** When `settle` is due: at the end of the phase 'resting', and again after a refused first write. */
   private settleAt: Millis = NEVER
@@ -345,8 +347,11 @@ export class Voter {
    * Follows a new record. If that names another committee, this voter answers no question to the former one any more, and
    * begins anew in the new one: with the registers on its disk if it has voted there before, else with copies from the
    * committee before, or, if there was none, with empty registers.
+   *
+   * @param features the ring's feature level
    */
-  seat(seats: LockVoters, now: Millis): void {
+  seat(seats: LockVoters, features: number, now: Millis): void {
+    this.features = features
     const { seats: former, status } = this
     const isSameCommittee = former?.since === seats.since
     if (isSameCommittee && former.before.length === seats.before.length) return
@@ -394,8 +399,12 @@ export class Voter {
     if (this.phase === 'resting') this.outbox.event({ kind: 'lock.resting', left: 0 })
   }
 
-  /** Above all ballots of earlier rings, as long as wall clocks are not set back. */
+  /**
+   * Above all ballots of earlier rings, as long as wall clocks are not set back. Not while programs may vote that go by
+   * RESET alone: after the next recovery their ballots would be lower.
+   */
   private ballotsBefore(now: Millis): number {
+    if (this.features < EPHEMERAL_LEVEL) return 0
     return Math.max(0, Math.floor(this.members.time(now) - YEAR_2020)) * BALLOTS_A_MILLI
   }
 
@@ -698,8 +707,8 @@ export class Voter {
    * @param to the agent that asked for it: the session's own host where that ended its session
    */
   private refuse(session: SessionId, to: HostId, now: Millis): void {
-    this.sessions.refuse(session, now)
-    this.write([refusedWrite(session)], { kind: 'close', session, to })
+    const last = this.sessions.refuse(session, now)
+    this.write([refusedWrite(last)], { kind: 'close', session, to })
   }
 
   /** The refusal of a session is on the disk, so others may take its locks. */
@@ -838,7 +847,7 @@ interface Register {
 }
 
 /** Most registers of free locks in memory; the one longest unused is forgotten first. */
-const IDLE_MAX = 4096
+export const IDLE_MAX = 4096
 
 /** The registers of one voter by name, with the highest ballots of those that it forgot. */
 export class Registers {
@@ -882,12 +891,12 @@ export class Registers {
     this.keep(name, { promised: ballot + 1, at: ballot, value })
   }
 
-  /** Takes a register of another voter or of the disk: the later value and the higher promise count. */
+  /** Takes a register of another voter or of the disk: the later value and the higher promise count, also a forgotten one. */
   merge({ name, promised, at, value }: CopiedRegister): void {
     this.highest = Math.max(this.highest, promised)
     const found = this.find(name)
     if (found !== undefined && at <= found.at) found.promised = Math.max(promised, found.promised)
-    else this.keep(name, { promised: Math.max(promised, found?.promised ?? 0), at, value })
+    else this.keep(name, { promised: Math.max(promised, found?.promised ?? this.floor), at, value })
   }
 
   /** Counts all ballots up to this one as promised: other voters may have promised them. */
@@ -1021,8 +1030,10 @@ export class Sessions {
     return renewal !== undefined && this.isBefore(session, renewal.session, now)
   }
 
-  refuse(session: SessionId, now: Millis): void {
+  /** @returns the last refused session of its host, which stands for all before it: a later one may be refused already */
+  refuse(session: SessionId, now: Millis): SessionId {
     if (!this.isRefused(session, now)) this.refused.set(session.host, session)
+    return this.refused.get(session.host) ?? session
   }
 
   close(session: SessionId, now: Millis): void {

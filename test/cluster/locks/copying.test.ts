@@ -1,9 +1,12 @@
 /** A new voter copies the registers of those before it, with a disk that takes its time. */
 import { expect, test } from '@jest/globals'
 import { known } from '../../../src/base/assert.js'
+import { lockBytes } from '../../../src/cluster/locks/lock-message.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
-import { NO_LOCKS, Voter, type RestoredLocks } from '../../../src/cluster/locks/voter.js'
+import { IDLE_MAX, NO_LOCKS, Voter, type RestoredLocks } from '../../../src/cluster/locks/voter.js'
+import { FEATURES } from '../../../src/cluster/record/features.js'
 import { idOf } from '../fixture.js'
+import { Stage, TTL } from './stage.js'
 
 const LOCKS = 12_000
 const [A, B, C, D] = [idOf('n1'), idOf('n2'), idOf('n3'), idOf('n4')]
@@ -64,7 +67,7 @@ test.each([20, 100, 700])('each piece is sent once, with %i ms for a write', (wr
   }
   const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
   for (const [self, { voter }] of voters) {
-    voter.seat(seats, 0)
+    voter.seat(seats, FEATURES, 0)
     turn(self)
   }
   while (!d.votes) {
@@ -80,4 +83,38 @@ test.each([20, 100, 700])('each piece is sent once, with %i ms for a write', (wr
   }
   expect(pieces.length).toBeGreaterThan(0)
   expect(new Set(pieces).size).toBe(pieces.length)
+})
+
+test('tokens grow at a voter that has forgotten a free lock, and copies it from one that missed its grants', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  const { network } = world
+  const first = stage.ask('n4', 'doc')
+  stage.granted(first)
+  world.run(100)
+  network.passes = (from, to) => from.name !== 'n3' && to.name !== 'n3'
+  stage.release('n4', first)
+  let token = 0
+  for (let i = 0; i < 20; i++) {
+    const claim = stage.ask('n4', 'doc')
+    token = stage.granted(claim).token
+    stage.release('n4', claim)
+  }
+  world.run(100)
+  // So many other locks are asked for that n1 forgets this one.
+  const { hostId: sender, address } = stage.host('n4')
+  const asks = Array.from({ length: IDLE_MAX }, (_, i) => {
+    return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, insists: false } as const
+  })
+  const head = { sender, cluster: 0, since: 1, writes: 0 }
+  const bytes = known(lockBytes({ head, body: { kind: 'asks', life: 0, asks } }), 'a message')
+  world.inject(stage.host('n1').address, address, bytes, 'stream')
+  world.run(100)
+  world.crash(stage.host('n4'))
+  world.crash(stage.host('n2'))
+  network.passes = () => true
+  world.committees.change(world.idsOf(['n1']))
+  world.announce()
+  world.run(1000)
+  expect(stage.granted(stage.ask('n5', 'doc'), 2 * TTL).token).toBeGreaterThan(token)
 })

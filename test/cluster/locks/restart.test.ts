@@ -1,7 +1,9 @@
 /** Agents and voters that start again. */
 import { expect, test } from '@jest/globals'
-import { readLockMessage } from '../../../src/cluster/locks/lock-message.js'
-import { Stage } from './stage.js'
+import { known } from '../../../src/base/assert.js'
+import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { EPHEMERAL_LEVEL } from '../../../src/cluster/record/features.js'
+import { Stage, TTL } from './stage.js'
 
 test('once a voter that has started is quiet no more, another one may stop', () => {
   const stage = new Stage(4, 3)
@@ -69,4 +71,51 @@ test('an agent that starts again is not promised the ballot in which it has prop
   world.run(3000)
   expect(stage.told('lock.lost', held)).toEqual([])
   expect(stage.told('lock.granted', other)).toEqual([])
+})
+
+test('a voter that has closed a session keeps it closed, though it hears late of an earlier one', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  const { network } = world
+  const [holder, waiter] = [stage.host('n4'), stage.host('n5')]
+  const lastWords = known(holder.node, 'the first life').locks.lastWords()
+  world.crash(holder)
+  world.start(holder)
+  const held = stage.ask('n4', 'doc')
+  stage.granted(held, 5000)
+  // Agents of earlier releases have single voters close a session, and so does any agent whose answers come late.
+  let closing: Uint8Array | undefined
+  network.onSent = ({ bytes }) => {
+    const { head, body } = readLockMessage(bytes) ?? {}
+    if (head !== undefined && body?.kind === 'silent')
+      closing ??= lockBytes({ head: { ...head, writes: 0 }, body: { ...body, close: true } })
+  }
+  const closeAt = (voter: string): void => {
+    network.passes = (from, to) => from !== holder || to.name !== voter
+    world.run(1.2 * TTL)
+    world.inject(stage.host(voter).address, waiter.address, known(closing, 'a question'))
+    world.run(100)
+  }
+  const other = stage.ask('n5', 'doc')
+  closeAt('n1')
+  for (const { to, bytes } of lastWords) world.inject(to, holder.address, bytes)
+  world.run(100)
+  world.crash(stage.host('n1'))
+  world.start(stage.host('n1'))
+  closeAt('n2')
+  const { at } = stage.granted(other, TTL)
+  expect(stage.told('lock.lost', held).filter((lost) => lost.at < at)).toHaveLength(1)
+})
+
+test('where voters of an earlier release may follow, tokens after a recovery stay below theirs after the next', () => {
+  const stage = new Stage(1, 1)
+  const { world } = stage
+  world.committees.beginAnew(world.idsOf(['n1']))
+  world.drive(stage.host('n1'), ({ locks }, now) => {
+    locks.seat(world.committees.newest, EPHEMERAL_LEVEL - 1, now, '0')
+    return locks.turn(now)
+  })
+  world.run(60_000)
+  const { token } = stage.granted(stage.ask('n1', 'doc'))
+  expect(Math.floor(token / 2 ** 40)).toBe(1)
 })
