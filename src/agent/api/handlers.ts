@@ -158,13 +158,16 @@ function lastEventId({ headers }: Asked['request']): string | undefined {
   return typeof given === 'string' ? given : undefined
 }
 
+/** A field that asks for a safe stop or a dry run: `{safe:true}`, `--if-safe`, `dry-run=1`, but not `the kernel is unsafe`. */
+const CONDITION = /^\W*(if.?)?(safe|dry(.?run)?)\W*$|\b(if.?)?(safe|dry(.?run)?)\W*(true|yes|1)\b/i
+
 function stop(
   { query }: Asked<'POST /v1/drain'>,
   sources: ApiSources,
   how: 'leave' | 'drain',
 ): HttpAnswer {
   // The body is read as a form, of which released agents ignored the rest. But a mistyped condition must stop nobody.
-  const conditions = Object.entries(query).filter(([name]) => /safe|dry/i.test(name))
+  const conditions = Object.entries(query).filter((field) => CONDITION.test(field.join('=')))
   const strange = strangeField(Object.fromEntries(conditions), ['safe'])
   if (strange !== undefined) return strange
   const wish = query.safe ?? 'false'

@@ -7,6 +7,7 @@ import { say } from '../../base/advice.js'
 import { isUtf8 } from 'node:buffer'
 import { setImmediate as turn } from 'node:timers/promises'
 import * as v from 'valibot'
+import { grouped } from '../../base/grouped.js'
 import { known } from '../../base/assert.js'
 import { parsedJson } from '../../base/json.js'
 import { LEVELS, type Level } from '../../base/level.js'
@@ -82,8 +83,8 @@ const BATCH_TOO_LONG = refuse(
 const HALF_CHARACTER = refuse(
   400,
   'request.encoding',
-  'The key has half a character (a lone surrogate), which UTF-8 cannot hold.',
-  'The row was left as it is: give a key that is text.',
+  'The key has half a character (a lone surrogate), and so stands for the row of another key of this batch.',
+  'It was not written: give a key that is text.',
 )
 const BUSY = refuse(
   503,
@@ -103,6 +104,16 @@ type OfRow = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 export function rowHandlers(sources: ApiSources, throughput: Throughput) {
   // Apart, so that clients who do not read keep nobody out who does something else.
   const rooms = { work: new Room(ROWS_BYTES, after), untaken: new Room(UNTAKEN_BYTES, after) }
+
+  let hasWarned = false
+  const halved = (): void => {
+    if (hasWarned) return
+    hasWarned = true
+    sources.log.say(
+      'warn',
+      'A program writes keys with half a character (a lone surrogate). Those that differ only there are one row: give keys that are text.',
+    )
+  }
 
   /** @param answer gives undefined where there is no room in memory */
   const asking = async (
@@ -137,7 +148,7 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
       const body = await readText(given.request, given.response, BATCH_TOO_LONG)
       return asking(given, async (kv, asked) => {
         if (body instanceof HttpAnswer) return body
-        return serveBatch(kv, asked, body, rooms, (kind) => throughput.answered(kind, from))
+        return serveBatch(kv, asked, body, rooms, (kind) => throughput.answered(kind, from), halved)
       })
     },
     // Room is made for as much as one read takes at the most: each replica may answer with a long row.
@@ -197,7 +208,10 @@ async function putRows(
   asked: RowQuery,
   rows: readonly (readonly [string, Uint8Array | null])[],
 ): Promise<readonly HttpAnswer[]> {
-  const puts = rows.map(([key, value]) => [key, putOf(asked, key, value)] as const)
+  const clashing = clashesIn(rows.map(([key]) => key))
+  const puts = rows.map(
+    ([key, value]) => [key, clashing.has(key) ? HALF_CHARACTER : putOf(asked, key, value)] as const,
+  )
   const last = new Map<string, Put>()
   for (const [key, put] of puts) if (!(put instanceof HttpAnswer)) last.set(key, put)
   const all = await kv.putAll([...last.values()], asked.patience)
@@ -209,10 +223,18 @@ async function putRows(
   )
 }
 
+/** JSON can say half a character. UTF-8 cannot, and has U+FFFD in the place of each. */
+const hasHalf = (key: string): boolean => /\p{Cs}/u.test(key)
+
+/** The keys with half a character that would be written over the row of another one of these. */
+function clashesIn(keys: readonly string[]): ReadonlySet<string> {
+  if (!keys.some(hasHalf)) return new Set()
+  const alike = grouped([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
+  return new Set([...alike.values()].flatMap((all) => (all.length > 1 ? all.filter(hasHalf) : [])))
+}
+
 /** The write of one row, or why it is refused. */
 function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | HttpAnswer {
-  // JSON can say such a key. All halves are encoded alike, so it would stand for the row of another key.
-  if (/\p{Cs}/u.test(key)) return HALF_CHARACTER
   const bytes = utf8.encode(key)
   if (bytes.length > ROW_KEY_BYTES || (value?.length ?? 0) > ROW_VALUE_BYTES) return ROW_TOO_LONG
   const { keyspace, level, seen, fence, again } = asked
@@ -275,6 +297,7 @@ function versionText(version: Version | undefined): object {
  * Many rows at once; each has an answer of its own, in the order of the rows.
  *
  * @param done told once all are written or read
+ * @param halved told of a key with half a character
  */
 export async function serveBatch(
   kv: KeyValue,
@@ -282,6 +305,7 @@ export async function serveBatch(
   text: string,
   rooms: Rooms,
   done: (kind: Kind) => void = () => undefined,
+  halved: () => void = () => undefined,
 ): Promise<HttpAnswer> {
   const body = parsedJson(text)
   const strange = strangeField(body, ['put', 'get', 'delete', 'encoding'])
@@ -295,6 +319,7 @@ export async function serveBatch(
   if ('get' in read.output)
     return new HttpAnswer(200, piecesOf(kv, asked, read.output.get, rooms, done))
   const rows = changesIn(read.output)
+  if (rows.some(([key]) => hasHalf(key))) halved()
   const answers = await rooms.work.within(text.length, () => putRows(kv, asked, rows))
   done('write')
   if (answers === undefined) return BUSY

@@ -67,8 +67,8 @@ beforeEach(async () => {
         did(value === null ? 'delete' : 'put')
         return busy
       },
-      putAll: (rows: readonly { value: Uint8Array }[]) => {
-        for (const { value } of rows) values.push(Buffer.from(value).toString())
+      putAll: (rows: readonly { value: Uint8Array | null }[]) => {
+        for (const { value } of rows) values.push(Buffer.from(value ?? []).toString())
         did('put')
         return Promise.all(rows.map(() => busy))
       },
@@ -177,14 +177,22 @@ describe('what is not understood is refused by its name, and nothing is done', (
   })
 })
 
-test('a body that sets no condition keeps no agent from stopping', async () => {
-  expect((await send('POST', '/v1/drain', 'reason=deploy')).status).toBe(202)
+test.each(['reason=deploy', 'deploy of laundry', 'the kernel is unsafe', 'dry=false'])(
+  'a body that sets no condition keeps no agent from stopping: %s',
+  async (body) => expect((await send('POST', '/v1/drain', body)).status).toBe(202),
+)
+
+test('a key with half a character is written and deleted as released agents did, with a warning', async () => {
+  await send('POST', '/v1/kv/shop', JSON.stringify({ put: [['caf\ud83d', 'cut']] }))
+  await send('POST', '/v1/kv/shop', JSON.stringify({ delete: ['caf\ud83d'] }))
+  expect(values).toEqual(['cut', ''])
+  expect(logged).toEqual([expect.stringContaining('half a character')])
 })
 
 test('a key with half a character is not written over the row of another key', async () => {
   const put = [
     ['caf\udce9', 'half'],
-    ['caf\u{1f600}', 'whole'],
+    ['caf\ufffd', 'whole'],
   ]
   const { text } = await send('POST', '/v1/kv/shop', JSON.stringify({ put }))
   const codes = ['request.encoding', 'kv.busy']
