@@ -77,11 +77,12 @@ export function flagIn(query: URLSearchParams, name: string): boolean {
   throw new ConsulRefusal(400, `Give ${name}=true or ${name}=false`)
 }
 
-/** The fields of an object or of a body, by their names in lower case: Consul ignores the case. */
+/** The fields of an object or of a body, by their names in lower case: Consul ignores the case, and what is null. */
 export function lowered(given: unknown): Readonly<Record<string, unknown>> {
   const read = given instanceof Uint8Array ? parsedJson(Buffer.from(given).toString()) : given
   const fields = Object.entries(typeof read === 'object' && read !== null ? read : {})
-  return Object.fromEntries(fields.map(([name, value]) => [name.toLowerCase(), value]))
+  const meant = fields.filter(([, value]) => value !== null)
+  return Object.fromEntries(meant.map(([name, value]) => [name.toLowerCase(), value]))
 }
 
 const UNITS: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }

@@ -103,12 +103,15 @@ function chosen({ query }: ConsulCall, all: readonly ServiceInstance[]): Service
   const found = all.filter(
     (each) =>
       (dc === '' || each.dc === dc) &&
-      tags.every((tag) => each.tags.includes(tag)) &&
+      tags.every((tag) => each.tags.some((own) => isSame(own, tag))) &&
       (!isPassing || each.state === 'up'),
   )
   const keyOf = ({ node, id }: ServiceInstance): string => `${node} ${id}`
   return found.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
 }
+
+/** Consul finds names and tags in any case. */
+const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
 
 const ANSWERS: Readonly<
   Record<
@@ -124,7 +127,7 @@ const ANSWERS: Readonly<
   },
   'catalog/service': (found, wanted, known) =>
     found
-      .filter(({ name }) => name === wanted)
+      .filter(({ name }) => isSame(name, wanted))
       .map((each) => ({
         ...nodeOf(each, known),
         ServiceID: each.id,
@@ -137,7 +140,7 @@ const ANSWERS: Readonly<
       })),
   'health/service': (found, wanted, known) =>
     found
-      .filter(({ name }) => name === wanted)
+      .filter(({ name }) => isSame(name, wanted))
       .map((each) => ({
         Node: nodeOf(each, known),
         Service: {
@@ -146,7 +149,7 @@ const ANSWERS: Readonly<
         },
         Checks: [checkOf(each)],
       })),
-  'health/checks': (found, wanted) => found.filter(({ name }) => name === wanted).map(checkOf),
+  'health/checks': (found, wanted) => found.filter(({ name }) => isSame(name, wanted)).map(checkOf),
   'health/state': (found, state) =>
     found.map(checkOf).filter(({ Status }) => state === 'any' || Status === state),
   'catalog/datacenters': (_found, _name, { self }) => self.dcs,
@@ -172,12 +175,18 @@ function checkOf({ node, id, name, tags, state, words }: ServiceInstance) {
 
 // ---- What services say of themselves ----
 
+/** As in Consul, a time of 0 is none: Go writes an unset one so. */
+const span = v.pipe(
+  v.optional(v.string(), ''),
+  v.transform((text) => (/^0[0.]*(ms|s|m|h)?$/.test(text) ? '' : text)),
+)
+
 const check = v.looseObject({
   http: v.optional(v.string()),
-  ttl: v.optional(v.string()),
+  ttl: span,
   tcp: v.optional(v.string()),
-  interval: v.optional(v.string()),
-  deregistercriticalserviceafter: v.optional(v.string()),
+  interval: span,
+  deregistercriticalserviceafter: span,
 })
 
 /** Kinds of checks that are not made here. Without its check, a service would be called up that is not. */
@@ -194,10 +203,10 @@ const registered = v.looseObject({
   id: v.optional(v.string(), ''),
   address: v.optional(v.string(), ''),
   port: v.optional(v.number(), 0),
-  tags: v.nullish(v.array(v.string())),
-  meta: v.nullish(v.record(v.string(), v.string())),
-  check: v.nullish(v.pipe(v.unknown(), v.transform(lowered), check)),
-  checks: v.nullish(v.array(v.pipe(v.unknown(), v.transform(lowered), check))),
+  tags: v.optional(v.array(v.string())),
+  meta: v.optional(v.record(v.string(), v.string())),
+  check: v.optional(v.pipe(v.unknown(), v.transform(lowered), check)),
+  checks: v.optional(v.array(v.pipe(v.unknown(), v.transform(lowered), check))),
 })
 
 /** A check as it is made here. Some libraries send '' for what they do not mean. */

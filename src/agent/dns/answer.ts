@@ -139,14 +139,9 @@ function lookUp(
   // Names of nodes and tags may have dots.
   const before = labels.join('.')
   if (before === '' && ABOVE.includes(last) && host.named(last).length === 0) return NONE
-  if (last === 'node' && before !== '') {
-    const at = host.hostOf(before)
-    return at === undefined ? undefined : addresses(at === '' ? [] : [at])
-  }
-  if (last === ADDR && before !== '') {
-    const ip = ipOf(before)
-    return ip === undefined ? undefined : addresses([ip])
-  }
+  // What is neither a node nor an address may be a tag of a service that is called so.
+  const place = last === 'node' ? host.hostOf(before) : last === ADDR ? ipOf(before) : undefined
+  if (place !== undefined && before !== '') return addresses(place === '' ? [] : [place])
   const isRfc = last === '_tcp'
   if (isRfc && !before.startsWith('_')) return undefined
   const known = host.named(isRfc ? before.slice(1) : last)
@@ -175,7 +170,7 @@ function lookUp(
 }
 
 /** What may stand in an answer as a name: other agents tell what they like. */
-const HOST_NAME = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*$/
+const HOST_NAME = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/
 
 /** 4 or 6, and 0 for what is no IP address, or one of a single link, which means another place to each host. */
 const familyOf = (host: string): number => (host.includes('%') ? 0 : isIP(host))

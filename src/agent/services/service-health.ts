@@ -110,11 +110,11 @@ export class ServiceHealth {
     const { isWell } = this
     if (isWell === this.wasWell) return
     this.wasWell = isWell
+    const ends = Math.max(0, this.ends - Math.floor((now - this.endedAt) / FORGOTTEN))
     if (isWell) {
-      this.upFrom = now + (PAUSES[this.ends] ?? 0)
+      this.upFrom = now + (PAUSES[ends] ?? 0)
     } else {
-      const forgotten = Math.floor((now - this.endedAt) / FORGOTTEN)
-      this.ends = Math.min(Math.max(0, this.ends - forgotten) + 1, PAUSES.length - 1)
+      this.ends = Math.min(ends + 1, PAUSES.length - 1)
       this.endedAt = now
     }
   }

@@ -91,7 +91,8 @@ export class Services {
   resume(kept: KeptServices, warn: (text: string) => void): void {
     for (const [id, setting] of kept.read())
       try {
-        if (!this.watched.has(id)) this.add(id, setting)
+        // Its address may come to this host later, as one that keepalived moves.
+        if (!this.watched.has(id)) this.watch(id, setting, false)
       } catch (error) {
         warn(`The service ${id} is told of no more: ${errorText(error)}`)
       }
@@ -107,17 +108,25 @@ export class Services {
    */
   add(id: string, setting: ServiceSetting, isOwn = false): void {
     if (this.closed) return
-    const before = this.watched.get(id)
-    const { name, port, host = '', tags = [], texts = {} } = setting
-    const service = { id, name, host, port, tags, texts: Object.entries(texts) }
-    const reached = host || (splitAddress(this.host.address())?.host ?? '127.0.0.1')
-    const isNear = isHere(reached)
-    if ((setting.http ?? setting.https) !== undefined && !isNear && !isOwn)
+    const reached = this.hostOf(setting)
+    if ((setting.http ?? setting.https) !== undefined && !isOwn && !isHere(reached))
       throw new OperatorError(
         'services.elsewhere',
         `${reached} is another host, whose pages this agent reads only if it was started with the service.`,
         'Give the service to the agent of its own host, or start this one with --service.',
       )
+    this.watch(id, setting, isOwn)
+  }
+
+  /** Where a service is reached. */
+  private hostOf({ host = '' }: ServiceSetting): string {
+    return host || (splitAddress(this.host.address())?.host ?? '127.0.0.1')
+  }
+
+  private watch(id: string, setting: ServiceSetting, isOwn: boolean): void {
+    const before = this.watched.get(id)
+    const { name, port, host = '', tags = [], texts = {} } = setting
+    const service = { id, name, host, port, tags, texts: Object.entries(texts) }
     const others = [...this.watched.values()].flatMap((each) =>
       each === before ? [] : [each.service],
     )
@@ -143,8 +152,10 @@ export class Services {
       return this.tellServices()
     }
     before?.close()
+    const reached = this.hostOf(setting)
     // The kernel knows no names.
-    const listeners = isNear && isIP(reached) !== 0 ? this.listeners.look(monotonic()) : undefined
+    const listeners =
+      isHere(reached) && isIP(reached) !== 0 ? this.listeners.look(monotonic()) : undefined
     const isSeen = listeners !== undefined
     const watched = new WatchedService(service, setting, reached, isSeen, () => this.tellHealth())
     watched.isAsked = !isOwn

@@ -4,6 +4,7 @@ import type { Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
 import type { ToldService, UnwellService } from '../../cluster/reports/service-facts.js'
 import type { ServiceSetting } from '../configuration/service-text.js'
+import { isHere } from '../net/own-address.js'
 import { monotonic } from '../system/clock.js'
 import type { CheckResult } from './check.js'
 import { HeldConnection } from './held-connection.js'
@@ -26,7 +27,7 @@ export class WatchedService {
   setting: ServiceSetting
   /** Whether a request told of it, and not whoever started the agent, or its program. */
   isAsked = false
-  private readonly isHere: boolean
+  private readonly isSeen: boolean
   /** Since when it does not work; undefined: `unwell` begins to count anew. */
   absentSince: Millis | undefined
   private readonly health: ServiceHealth
@@ -45,21 +46,21 @@ export class WatchedService {
 
   /**
    * @param host where it is reached
-   * @param isHere whether `look` is called again and again; otherwise a connection says whether the service lives,
+   * @param isSeen whether `look` is called again and again; otherwise a connection says whether the service lives,
    *   unless a command or a heartbeat does
    */
   constructor(
     service: ToldService,
     setting: ServiceSetting,
     host: string,
-    isHere: boolean,
+    isSeen: boolean,
     changed: () => void,
   ) {
     this.service = service
     this.setting = setting
     this.host = host
     this.changed = changed
-    this.isHere = isHere
+    this.isSeen = isSeen
     const { http, https, command, heartbeat } = setting
     const path = https ?? http
     this.checks = [
@@ -70,7 +71,7 @@ export class WatchedService {
       ...this.checks.map(([kind]) => kind),
       ...(heartbeat === undefined ? [] : (['own'] as const)),
     ])
-    if (isHere) return
+    if (isSeen) return
     // MySQL shuts a host out that connects again and again without a word.
     if (command !== undefined || heartbeat !== undefined) this.port(true, '')
     else
@@ -95,7 +96,7 @@ export class WatchedService {
 
   /** Looks whether somebody listens at its port. */
   look(listeners: PortTable): void {
-    if (!this.isHere) return
+    if (!this.isSeen) return
     const { host, sockets } = this
     const { port } = this.service
     const now = socketsAt(listeners, host, port)
@@ -172,8 +173,13 @@ export class WatchedService {
   private page(scheme: 'http' | 'https', path: string): Check {
     const host = this.host.includes(':') ? `[${this.host}]` : this.host
     const place = path.startsWith(':') ? path : `:${this.service.port}${path}`
-    return async (signal) =>
-      (await import('./check.js')).checkHttp(`${scheme}://${host}${place}`, PATIENCE, signal)
+    return async (signal) => {
+      const { checkHttp } = await import('./check.js')
+      // No request may have pages of other hosts read, and an address may have moved since.
+      if (this.isAsked && !isHere(this.host))
+        return { ok: false, words: `${this.host} is another host now, whose pages are not read` }
+      return checkHttp(`${scheme}://${host}${place}`, PATIENCE, signal)
+    }
   }
 
   private run(command: string): Check {

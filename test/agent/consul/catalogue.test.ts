@@ -158,3 +158,22 @@ test.each([
   await expect(register(Checks)).rejects.toThrow('several checks')
   expect(await register([{ HTTP: 'http://localhost/' }, { TTL: '10s' }])).toBe('')
 })
+
+test('null and a time of 0 say that something is not meant', async () => {
+  const said: unknown[] = []
+  const register = (fields: object) =>
+    ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, ...fields }, said)
+  const zeros = { TTL: '0s', DeregisterCriticalServiceAfter: '0s' }
+  await register({ Checks: [{ HTTP: 'http://localhost/', ...zeros }] })
+  await register({ ID: null, Address: null, Check: { HTTP: 'http://localhost/', TTL: null } })
+  const web = { name: 'web', port: 80, http: ':80/', every: 5, tags: [], texts: {} }
+  expect(said).toEqual([
+    ['web', web],
+    ['web', web],
+  ])
+})
+
+test('names and tags are found in any case, as by DNS', async () => {
+  for (const route of ['catalog/service', 'health/service', 'health/checks'])
+    expect(await ask('GET', `/v1/${route}/WEB?tag=Blue`)).toHaveLength(2)
+})

@@ -24,6 +24,7 @@ const instances = [
   instance('10.0.0.7', { name: 'twice', hostId: 'other' }),
   instance('10.0.0.7', { name: 'dotted', tags: ['v1.2'] }),
   instance('db.example.com', { name: 'far' }),
+  instance('db.example.com.', { name: 'rooted' }),
   instance('no host\n', { name: 'junk' }),
 ]
 const host: NamesHost = {
@@ -131,4 +132,21 @@ test('a service at a named host is an alias, and what is no host is left out', (
 test('no record is there twice, and a question for all types gets some', () => {
   expect(ask('twice.murmur.internal', 'SRV').data).toHaveLength(1)
   expect(ask('blue.web.murmur.internal', 'ANY' as 'A').data).toEqual(['10.0.0.1'])
+})
+
+test('a host name may end with a dot', () => {
+  expect(ask('rooted.murmur.internal').data).toEqual(['db.example.com'])
+  expect(ask('rooted.murmur.internal', 'SRV').data).toMatchObject([{ target: 'db.example.com' }])
+})
+
+test('a service that is called node has tags too', () => {
+  const node = [instance('10.0.0.8', { name: 'node', tags: ['blue', 'n1'] })]
+  const beside = { ...host, named: (name: string) => (name === 'node' ? node : []) }
+  const answersFor = (label: string) => {
+    const questions = [{ name: `${label}.node.murmur.internal`, type: 'A' as const }]
+    const asked = decode(encode({ type: 'query', questions }))
+    return decode(answerTo(asked, beside, SAFE_SIZE, Random.from(1))).answers
+  }
+  expect(answersFor('blue')).toMatchObject([{ data: '10.0.0.8' }])
+  expect(answersFor('n1')).toMatchObject([{ data: '10.0.0.1' }])
 })

@@ -96,3 +96,10 @@ test('a process that takes over the port at once is another one', () => {
   health.checked('http', true, '', 20)
   expect(health.standing(20).state).toBe('up')
 })
+
+test('ends are forgotten also while it is stopped to be mended', () => {
+  const health = new ServiceHealth([])
+  for (let second = 0; second < 20; second++) health.port(second % 2 === 0, '', second * SECOND)
+  health.port(true, '', 3600 * SECOND)
+  expect(health.standing(3600 * SECOND).state).toBe('up')
+})

@@ -1,7 +1,11 @@
 /** The services of one agent: what it tells the others of them. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { KeptServices } from '../../../src/agent/services/kept-services.js'
 import { readServices, readUnwell } from '../../../src/cluster/reports/service-facts.js'
 import { Services } from '../../../src/agent/services/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
@@ -168,4 +172,21 @@ test('a command ends with the service, and what it left behind keeps nothing ope
   await until(() => readUnwell(last('services.unwell'))[0]?.words === 'exit code 2 done')
   services.remove('web')
   expect(last('services')).toHaveLength(0)
+})
+
+test('one whose address is elsewhere at a restart is kept, and its page is not read there', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'murmur-kept-'))
+  const path = join(folder, 'services.json')
+  // The server of this test, by a spelling that is not taken for an address of this host.
+  const web = { name: 'web', host: '127.1', port, http: '/health' }
+  writeFileSync(path, JSON.stringify([['web', web]]))
+  let heard = ''
+  server.on('connection', (socket) => socket.on('data', (bytes) => (heard += String(bytes))))
+  const warn = jest.fn()
+  services.resume(new KeptServices(folder, warn), warn)
+  expect(warn).not.toHaveBeenCalled()
+  await until(() => readUnwell(last('services.unwell'))[0]?.words.includes('another host') === true)
+  await services.close()
+  expect([heard, JSON.parse(readFileSync(path, 'utf8'))]).toMatchObject(['', [['web', web]]])
+  rmSync(folder, { recursive: true })
 })
