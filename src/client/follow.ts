@@ -68,6 +68,8 @@ export async function* follow(
       const parser = new EventParser()
       for await (const text of textOf(response, following.silence ?? SILENCE_MS))
         for (const arrival of parser.feed(text)) {
+          // One piece may have hundreds of events, and whoever follows may take long over each.
+          if (isOver(signal)) return
           if (arrival.id !== '') last = arrival.id
           if (arrival.data !== '' || all === true) yield arrival
         }

@@ -60,6 +60,14 @@ describe('the command', () => {
     expect(readFileSync(file('kept'), 'utf8')).toBe('ran\n')
   })
 
+  test('that a signal has ended keeps nothing', async () => {
+    const world = worldHere()
+    const ended = lock('nightly --keep 3600', 'echo >told; exec sleep 60', world)
+    await until(() => existsSync(file('told')))
+    world.interrupt()
+    expect(await ended).toMatchObject({ code: 130 })
+  })
+
   test('that a signal ended has the status of a shell', async () => {
     expect(await lock('a', 'kill -9 $$')).toEqual({ code: 137, err: '' })
   })

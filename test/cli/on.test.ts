@@ -1,6 +1,6 @@
 /** `murmur on` with real commands, against an agent that is played. */
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { run } from '../../src/cli/run.js'
@@ -139,4 +139,39 @@ test('a name that no event has is a slip of the fingers', async () => {
     'x: docs/api.md lists the events.',
     'y.*: docs/api.md lists the events.',
   ])
+})
+
+test('after a signal the command is not started for events that waited', async () => {
+  const { world, ended } = await on('echo $MURMUR_NODE >>waited; exec sleep 2')
+  for (const digit of ['1', '2', '3']) agent.announce('member.down', down(digit))
+  await until(() => read('waited') !== '')
+  world.interrupt()
+  expect(await ended).toBe(0)
+  expect(read('waited')).toBe('n1\n')
+})
+
+test.each([
+  ['ring.founded', { clusterId: 'c' }, { clusterId: 'c' }, 1],
+  ['ring.foreign', { clusterId: 'c', by: 'x' }, { clusterId: 'c', by: 'y' }, 1],
+  ['ring.decommissioned', { epoch: 9 }, { epoch: 9 }, 2],
+  ['ring.copy', { epoch: 9 }, { epoch: 9 }, 2],
+])('--once: %s of two agents with %j and %j has %d locks', async (event, first, second, locks) => {
+  const { world, ended } = await on('true', '--once')
+  agent.announce(event, { id: 'a-1', hostId: id('1'), ...first })
+  agent.announce(event, { id: 'b-9', hostId: id('2'), ...second })
+  await until(() => agent.requests.length === 2)
+  const asked = new Set(agent.requests)
+  world.interrupt()
+  world.interrupt()
+  await ended
+  expect(asked.size).toBe(locks)
+})
+
+test('a command that may not be run is not said to be missing', async () => {
+  const world = new FakeWorld()
+  world.cwd = folder
+  world.env = { MURMUR_API: agent.api }
+  writeFileSync(join(folder, 'page.sh'), 'true\n')
+  expect(await run(['on', 'member.down', '--', './page.sh'], world)).toBe(126)
+  expect(world.err.text).toContain('./page.sh cannot be run')
 })

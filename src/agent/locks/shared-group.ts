@@ -87,6 +87,8 @@ export interface GroupHost {
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Asks another participant. */
   send(to: HostId, ask: ShareAsk, timeout: number): Promise<ShareReply>
+  /** Has the owners worked out now, and not only at the end of this turn. */
+  look(): void
   warn(text: string): void
 }
 
@@ -142,6 +144,7 @@ export class SharedGroup implements Share {
   }
 
   owner(key: string): ProgramNode | undefined {
+    if (this.ring === undefined) this.host.look()
     const hostId = this.ownerOf(this.partOf(key))
     return hostId === undefined ? undefined : this.host.endpoint(hostId)
   }

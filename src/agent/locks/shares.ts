@@ -28,7 +28,7 @@ const SHARE = 'share'
 const ASK = `${SHARE}/ask`
 
 /** What shares need of the agent around them. */
-export interface ShareHost extends Omit<GroupHost, 'send'> {
+export interface ShareHost extends Omit<GroupHost, 'send' | 'look'> {
   ring(): Ring
   /** The feature level that the ring works at, or will begin with. */
   features(): number
@@ -83,6 +83,7 @@ export class Shares implements Pick<Service, 'answer'> {
         return host.hostId
       },
       send: (to, ask, timeout) => this.send(to, ask, timeout),
+      look: () => this.look(),
     }
     const shared = new SharedGroup(group, options, around, () => {
       this.groups.delete(group)

@@ -1,6 +1,6 @@
 /** The program that `murmur lock` and `murmur on` run: its signals, its end and its exit status. */
 import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process'
-import { accessSync, constants as fileModes } from 'node:fs'
+import { accessSync, constants as fileModes, existsSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
@@ -106,8 +106,10 @@ function unstarted([program = '']: readonly string[], error: unknown): CommandFa
 /** Checks that there is such a program, before the first event needs it. @throws {CommandFailure} */
 export function checkProgram([program = '']: readonly string[], context: CommandContext): void {
   const folders = program.includes('/') ? [''] : (context.env['PATH'] ?? '').split(':')
-  const found = folders.some((folder) => isProgram(resolve(context.cwd, folder, program)))
-  if (!found) throw unstarted([program], { code: 'ENOENT' })
+  const paths = folders.map((folder) => resolve(context.cwd, folder, program))
+  if (paths.some(isProgram)) return
+  if (!paths.some((path) => existsSync(path))) throw unstarted([program], { code: 'ENOENT' })
+  throw new CommandFailure(`${program} cannot be run: it is not executable.`, NOT_EXECUTABLE)
 }
 
 function isProgram(path: string): boolean {

@@ -68,14 +68,13 @@ async function runUnderLock(
   context: CommandContext,
 ): Promise<number> {
   const stop = new AbortController()
-  /** Aborts at a signal once the command has ended, and the lock is only kept. */
+  /** Aborts at any signal: the lock is then not kept beyond the end of the command. */
   const leave = new AbortController()
   let child: Child | undefined
-  let hasEnded = false
   const forget = context.onStop((signal) => {
     if (child === undefined) stop.abort(signal)
     else child.signal(signal)
-    if (hasEnded) leave.abort()
+    leave.abort()
   })
   try {
     const lock = await acquire({
@@ -94,7 +93,6 @@ async function runUnderLock(
       if (!stop.signal.aborted) {
         const job = { command, env: {} }
         const status = await runGuarded(lock, job, context, (started) => (child = started))
-        hasEnded = true
         const left = (options.keep ?? 0) * 1000 - (performance.now() - start)
         if (left > 0) await pause(left, leave.signal)
         return status

@@ -211,6 +211,8 @@ const TOLD_BY_MANY: Readonly<Record<string, readonly string[]>> = {
   'name.conflict': ['name', 'hostIds'],
   'address.conflict': ['address', 'hostIds'],
   'cluster.foreign': ['address', 'clusterId'],
+  'ring.founded': ['clusterId'],
+  'ring.foreign': ['clusterId'],
   'clock.differs': ['hostId'],
   'clock.agrees': ['hostId'],
   'service.up': ['hostId', 'serviceId'],
@@ -219,12 +221,16 @@ const TOLD_BY_MANY: Readonly<Record<string, readonly string[]>> = {
   'database.primary': ['namespace', 'database', 'primary', 'before', 'since'],
 }
 
+/** Events that have an epoch, but are about the agent that tells them: others have their own at the same epoch. */
+const OF_ONE_AGENT = ['ring.copy', 'ring.drop', 'ring.served', 'ring.decommissioned']
+
 /** What tells an event from others of its kind, and is the same on all agents. */
 function identityOf(event: ToldEvent): readonly string[] {
   const { hostId, generation, epoch, cut, id } = event
   if (event.event.startsWith('member.')) return [String(hostId).slice(0, 8), String(generation)]
   const shared = TOLD_BY_MANY[event.event]?.map((field) => event[field])
   if (shared !== undefined) return [digestOf(shared.map(inOrder))]
+  if (OF_ONE_AGENT.includes(event.event)) return [String(id)]
   // Other events are about the ring, or about one agent, which alone tells of them.
   return [String(cut ?? epoch ?? id)]
 }

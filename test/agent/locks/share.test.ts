@@ -331,3 +331,9 @@ test('what may have been carried out is repeated only where the program says so'
   const nowhere = { owner: () => undefined, send: () => Promise.reject(unreachable), pause }
   await expect(forward(nowhere, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
 })
+
+test('the owner of a key is known as soon as the program takes part', async () => {
+  const rooms = join(new Town(), 'a')
+  expect(rooms.owner('lobby')?.hostId).toBe('a')
+  await rooms.close()
+})
