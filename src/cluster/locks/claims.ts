@@ -445,8 +445,10 @@ export class Claims {
     states: readonly State[],
   ): boolean {
     const isOwn = holder?.session.host === this.self
+    // What is free here is given back all the same: a voter that has not answered may have missed that, and keep others waiting.
+    if (holder === null) return true
     if (returns !== null) return isOwn && token <= returns && token !== this.held.get(name)?.token
-    if (holder === null || isOwn) return true
+    if (isOwn) return true
     const closed = states.filter((state) => state.closed && state.value.token === token).length
     return closed >= this.needed || this.holders.isClosed(holder.session)
   }

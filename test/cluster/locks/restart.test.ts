@@ -1,5 +1,6 @@
 /** Agents and voters that start again. */
 import { expect, test } from '@jest/globals'
+import { disturb } from '../../../simulations/disturbance.js'
 import { known } from '../../../src/base/assert.js'
 import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { EPHEMERAL_LEVEL } from '../../../src/cluster/record/features.js'
@@ -118,4 +119,26 @@ test('where voters of an earlier release may follow, tokens after a recovery sta
   world.run(60_000)
   const { token } = stage.granted(stage.ask('n1', 'doc'))
   expect(Math.floor(token / 2 ** 40)).toBe(1)
+})
+
+test('a lock is free again of which one voter has missed the return, and the others have forgotten it', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  stage.granted(stage.ask('n4', 'leader'))
+  const held = stage.ask('n4', 'doc')
+  stage.granted(held)
+  world.run(100)
+  world.crash(stage.host('n3'))
+  stage.release('n4', held)
+  world.run(2000)
+  for (const name of ['n3', 'n1', 'n2']) {
+    world.crash(stage.host(name))
+    world.start(stage.host(name))
+    world.run(TTL / 2)
+  }
+  // Whoever waits hears the former holder from its own voter, and that holder hears the other two first.
+  const lag = { kind: 'lag', from: ['n3'], to: ['n4'], by: 20, span: 10 * TTL } as const
+  disturb(world, lag, (host) => world.start(host))
+  const asked = world.now
+  expect(stage.granted(stage.ask('n3', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
 })
