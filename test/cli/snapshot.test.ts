@@ -185,6 +185,45 @@ test('nothing is written of a file in which a bit has changed', async () => {
   expect(await command('kv', 'get', 'shop', 'k2')).toBe('v2\n')
 })
 
+test.each([
+  ['in its packing', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('third'))],
+  ['and packed anew', (bytes: Buffer) => gzipSync(gunzipSync(bytes).subarray(0, -20))],
+])('of a file that is cut off %s all rows before the cut are written', async (name, cut) => {
+  const bytes = saved({}, ['shop', 'cut1', name], ['shop', 'cut2', name], ['shop', 'cut3', 'third'])
+  writeFileSync(join(folder, 'cut.snapshot'), cut(bytes))
+  const { code, world } = await called('snapshot', 'restore', 'cut.snapshot', '--api', api())
+  expect([code, world.out.text]).toEqual([1, '2 rows written.\n'])
+  expect(world.err.text).toContain('is cut off after 2 rows')
+  expect(await command('kv', 'get', 'shop', 'cut2')).toBe(`${name}\n`)
+  for (const key of ['cut1', 'cut2']) await command('kv', 'delete', 'shop', key)
+})
+
+test('a changed bit is found also where the checksum is read after the last line', async () => {
+  /** Files are read in pieces of this size; the checksum and the length take the last 8 bytes. */
+  const piece = 64 * 1024
+  const of = (length: number): Buffer => saved({}, ['shop', 'k', 'x'.repeat(length)])
+  const near = piece - 1000
+  const bytes = [-5, 0, 5]
+    .map((headers) => of(near + piece + 8 - of(near).length + headers))
+    .find(({ length }) => length === piece + 8)
+  bytes?.write('y', 1000)
+  writeFileSync(join(folder, 'late.snapshot'), bytes ?? '')
+  const { world } = await called('snapshot', 'list', 'late.snapshot')
+  expect(world.err.text).toContain('is damaged')
+})
+
+test('rows that neither a path nor a batch of text can carry are restored', async () => {
+  const keys = ['..', 'k'.repeat(20_000)]
+  writeFileSync(join(folder, 'odd.snapshot'), saved({}, ...keys.map((key) => ['shop', key, LONG])))
+  expect(await command('snapshot', 'restore', 'odd.snapshot')).toBe('2 rows written.\n')
+  const batch = async (body: object): Promise<unknown> => {
+    const how = { method: 'POST', body: JSON.stringify(body) }
+    return (await fetch(`http://${api()}/v1/kv/shop`, how)).json()
+  }
+  expect(await batch({ get: keys })).toMatchObject({ results: [{ value: LONG }, { value: LONG }] })
+  await batch({ delete: keys })
+})
+
 test('a snapshot says what is in it, and one that is cut off that it is not whole', async () => {
   const file = join(folder, 'all.snapshot')
   const { code, world } = await called('snapshot', 'list', 'all.snapshot')

@@ -278,7 +278,7 @@ export class Loading {
   ): Promise<readonly Result[]> {
     if (what === 'get') return this.ask({ get: rows.map(({ key }) => key) })
     const [only] = rows
-    const isLarge = only !== undefined && rows.length === 1 && sizeOf(only) > REQUEST_BYTES
+    const isLarge = only !== undefined && rows.length === 1 && !fitsInBatch(only)
     if (isLarge) return [await this.putLarge(only, stamp)]
     const put = rows.map(({ key, value }) => [key, value] as const)
     return this.ask({ put, ...(only?.encoding && { encoding: only.encoding }) }, stamp)
@@ -421,8 +421,13 @@ const SHORT = REQUEST_BYTES / ROWS
 /** The most bytes that JSON makes of one letter: \u0000. */
 const LETTER = 6
 
+/** Whether a request with this row alone is small enough. */
+export function fitsInBatch(row: Pick<FileRow, 'key' | 'value'>): boolean {
+  return sizeOf(row) <= REQUEST_BYTES
+}
+
 /** The most bytes that a row takes in a request: JSON and a comma. */
-function sizeOf({ key, value }: FileRow): number {
+function sizeOf({ key, value }: Pick<FileRow, 'key' | 'value'>): number {
   const most = LETTER * (key.length + value.length) + '["",""],'.length
   if (most <= SHORT) return most
   return Buffer.byteLength(JSON.stringify([key, value])) + 1

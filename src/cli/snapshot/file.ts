@@ -5,7 +5,7 @@
 import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { createGunzip } from 'node:zlib'
+import { constants, createGunzip, type Gunzip } from 'node:zlib'
 import * as v from 'valibot'
 import { errorCodes } from '../../base/thrown.js'
 import { parsedJson } from '../../base/json.js'
@@ -34,14 +34,26 @@ export interface Snapshot {
 /** The first line of a newer format: the number of the present one is 1. */
 const Newer = v.looseObject({ snapshot: v.pipe(v.number(), v.minValue(2)) })
 
+/** How every snapshot begins. */
+const BEGINNING = '{"snapshot":'
+
+/** The file lacks its end. The rows before the cut are right. */
+export class CutOff extends CommandFailure {
+  constructor(file: string, rows: number) {
+    super(`${file} is not whole: it is cut off after ${rows} rows. Take another one.`)
+  }
+}
+
 /** @throws {CommandFailure} where the file is no snapshot, or cannot be read */
 export async function openSnapshot(file: string, context: CommandContext): Promise<Snapshot> {
   const lines = linesIn(file, resolve(context.cwd, file))
-  const first = await lines.next()
-  const json = parsedJson(first.value ?? '')
+  const first = (await lines.next()).value ?? ''
+  const json = parsedJson(first)
   const read = v.safeParse(snapshotLines.head, json)
   if (!read.success) {
     await lines.return()
+    if (json === undefined && BEGINNING.startsWith(first.slice(0, BEGINNING.length)))
+      throw new CutOff(file, 0)
     throw wrongUse(
       v.is(Newer, json)
         ? `${file} was saved by a newer release: restore it with that one.`
@@ -61,10 +73,15 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
 export async function refuseDamaged(file: string, { cwd }: CommandContext): Promise<void> {
   const path = resolve(cwd, file)
   try {
-    if (statSync(path).isFile()) await pipeline(createReadStream(path), createGunzip().resume())
+    if (statSync(path).isFile()) await pipeline(createReadStream(path), unpacking().resume())
   } catch (thrown) {
-    if (!errorCodes(thrown).includes('Z_BUF_ERROR')) throw unreadable(file, thrown)
+    throw unreadable(file, thrown)
   }
+}
+
+/** Ends at a cut without an error, which would discard what was unpacked and not read yet. */
+function unpacking(): Gunzip {
+  return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
 /** @param short is given the keyspaces that the last line names */
@@ -86,14 +103,16 @@ async function* rowsIn(
     const last = v.safeParse(snapshotLines.end, json)
     if (!last.success || !('rows' in last.output) || last.output.rows !== count) break
     for (const name of last.output.short ?? []) short.add(name)
+    // The checksum comes behind the last line.
+    await lines.next()
     return
   }
-  throw new CommandFailure(`${file} is not whole: it ends after ${count} rows. Take another one.`)
+  throw new CutOff(file, count)
 }
 
 async function* linesIn(file: string, path: string): AsyncGenerator<string, void, undefined> {
   const bytes = createReadStream(path)
-  const text = createGunzip()
+  const text = unpacking()
   // `pipe` does not pass errors on: the reader of the text is to get those of the file too.
   bytes.on('error', (error) => text.destroy(error)).pipe(text)
   text.setEncoding('utf8')
@@ -111,7 +130,6 @@ function unreadable(file: string, thrown: unknown): CommandFailure {
   if (thrown instanceof CommandFailure) return thrown
   const [code] = errorCodes(thrown)
   if (code === 'ENOENT') return wrongUse(`There is no file ${file}.`)
-  if (code === 'Z_BUF_ERROR') return new CommandFailure(`${file} is cut off. Take another one.`)
   if (code?.startsWith('Z_') === true) return wrongUse(`${file} is no snapshot, or is damaged.`)
   return new CommandFailure(`${file} cannot be read (${code ?? 'unknown'}): check its rights.`)
 }

@@ -10,10 +10,10 @@ import { AskedChanges } from '../../client/asked-changes.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
-import { failureText, Loading, printed, type FailedRow } from '../kv/load.js'
+import { failureText, fitsInBatch, Loading, printed, type FailedRow } from '../kv/load.js'
 import type { FileRow, RowsFile } from '../kv/rows-file.js'
 import { targetOf } from '../local/target.js'
-import { openSnapshot, refuseDamaged, type SnapshotHead, type SavedRow } from './file.js'
+import { CutOff, openSnapshot, refuseDamaged, type SnapshotHead, type SavedRow } from './file.js'
 import type { RestoreOptions } from './options.js'
 
 export async function restoreSnapshot(
@@ -32,7 +32,9 @@ export async function restoreSnapshot(
   for (const left = [...changes]; left.length > 0;) await carryOutSome(url, left, context)
   let written = 0
   const failed: FailedRow[] = []
-  for await (const group of groupsOf(rowsOf(rows, keyspace))) {
+  let cut: CutOff | undefined
+  const wanted = rowsOf(rows, keyspace, (found) => (cut = found))
+  for await (const group of groupsOf(wanted)) {
     const loading = new Loading(group.keyspace, options, context)
     const source = { name: file, size: undefined, notices: [], rows: group.rows }
     const sums = await loading.all(source, 'put')
@@ -49,6 +51,7 @@ export async function restoreSnapshot(
   const answer = { changes: said, written, short, failed: printed(failed) }
   context.out.write(`${options.json ? JSON.stringify(answer, null, 2) : text}\n`)
   if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Restore it again.'))
+  if (cut !== undefined) throw cut
 }
 
 interface NeededChange {
@@ -117,12 +120,27 @@ function notCreated(thrown: unknown, keyspace: string): unknown {
   return new CommandFailure(sentence, thrown.exitCode, thrown.code)
 }
 
-/** @param only the keyspace whose rows are wanted; undefined for all */
+/**
+ * @param only the keyspace whose rows are wanted; undefined for all
+ * @param cutOff is told where the rows end at a cut: a failure would drop those that wait for their request
+ */
 async function* rowsOf(
   rows: AsyncIterable<SavedRow>,
   only: string | undefined,
+  cutOff: (cut: CutOff) => void,
 ): AsyncGenerator<SavedRow, void> {
-  for await (const row of rows) if (only === undefined || row.keyspace === only) yield row
+  try {
+    for await (const row of rows) if (only === undefined || row.keyspace === only) yield row
+  } catch (thrown) {
+    if (!(thrown instanceof CutOff)) throw thrown
+    cutOff(thrown)
+  }
+}
+
+/** Every row fits into a batch as base64. A request of its own has the key in its path, which does not take every key. */
+function forBatch(row: SavedRow): SavedRow {
+  if (row.encoding !== undefined || fitsInBatch(row)) return row
+  return { ...row, value: Buffer.from(row.value).toString('base64'), encoding: 'base64' }
 }
 
 interface Group {
@@ -138,7 +156,7 @@ async function* groupsOf(rows: AsyncGenerator<SavedRow, void>): AsyncGenerator<G
     const { keyspace } = next.value
     async function* same(): AsyncGenerator<readonly FileRow[], void> {
       while (next.done !== true && next.value.keyspace === keyspace) {
-        const { key, value, encoding } = next.value
+        const { key, value, encoding } = forBatch(next.value)
         yield [{ key, value, ...(encoding && { encoding }), earlier: () => [key, value] }]
         next = await rows.next()
       }
