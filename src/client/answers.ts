@@ -166,6 +166,8 @@ const info = v.looseObject({
   members: v.looseObject({ up: count, suspect: count, down: count }),
   // Where the keys of the agent are on its host; null without any. An agent of an earlier release does not say it.
   keyring: v.optional(v.nullable(v.string()), null),
+  /** Whether it keeps that keyring itself, and exchanges its keys with others; an agent of an earlier release does not say it. */
+  ownKeys: v.optional(v.boolean()),
   pid: count,
   release: v.string(),
   /** The version of Node. */

@@ -20,8 +20,8 @@ import {
 const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-test('with --json it is JSON also where the code ends with its key', async () => {
-  const keyring = join(folder, 'keyring')
+/** Makes a keyring. @returns an agent that has it */
+async function agentWith(keyring: string, ownKeys?: boolean) {
   expect(await run(['key', 'new', keyring], new FakeWorld())).toBe(0)
   const text = `require ${keyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
@@ -31,13 +31,28 @@ test('with --json it is JSON also where the code ends with its key', async () =>
     facts: [{ key: 'encryption', version: 1, size: text.length, text }],
   }
   const answers: Readonly<Record<string, unknown>> = {
-    '/v1/info': agentInfo({ keyring }),
+    '/v1/info': { ...agentInfo({ keyring }), ownKeys },
     '/v1/gossip': { members: [member] },
     '/v1/status': clusterStatus([nodeStatus(1)]),
   }
-  const agent = ({ url = '' }: IncomingMessage, response: ServerResponse): void =>
+  return ({ url = '' }: IncomingMessage, response: ServerResponse): void =>
     json(response, answers[url])
-  await withServer(agent, async (api) => {
+}
+
+test.each([
+  [true, 'All agents get a new key'],
+  [false, 'The old code still works'],
+])('an exchange says whether agents carry it out (own keys: %s)', async (ownKeys, said) => {
+  await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
+    const world = new FakeWorld()
+    expect(await run(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
+    expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
+  })
+})
+
+test('with --json it is JSON also where the code ends with its key', async () => {
+  const keyring = join(folder, 'keyring')
+  await withServer(await agentWith(keyring), async (api) => {
     const code = async (...flags: readonly string[]): Promise<unknown> => {
       const world = new FakeWorld()
       const status = await run(['cluster', 'code', '--json', '--api', api, ...flags], world)

@@ -31,6 +31,7 @@ export function infoOf(sources: ApiSources) {
     load: loadIn(self),
     members: { up: count('up'), suspect: count('suspect'), down: count('down') },
     keyring: sources.keyring ?? null,
+    ownKeys: sources.ownKeys ?? false,
     pid: process.pid,
     release: sources.release,
     node: process.version,

@@ -107,6 +107,8 @@ export interface ApiSources {
   certificateEnd?(): number | undefined
   /** The path of the agent's keyring; undefined where it has none. */
   readonly keyring?: string | undefined
+  /** Whether that is the keyring in its data directory, which it changes itself. */
+  readonly ownKeys?: boolean
   readonly release: string
   /** Seconds since the agent was started. */
   uptime(): number

@@ -9,6 +9,7 @@ import { OperatorError } from '../../agent/failure.js'
 import { ownSettings } from '../../agent/configuration/settings.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { ask } from '../client/api.js'
+import { typedHere } from '../client/typed-here.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { addKey } from '../key/keyring-work.js'
@@ -26,24 +27,42 @@ export interface CodeOptions extends QueryOptions {
 const EXCHANGING = `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status\`
 shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code\` shows the new code.`
 
+const BY_HAND = `The old code still works: the keyring has a new key now, but agents exchange only keys that they keep in their
+data directories. Give the file to all agents, and take the steps that \`murmur key status\` names.`
+
 /** Prints a join code, or with --exchange gives the cluster a new key. */
 export async function showCode(options: CodeOptions, context: CommandContext): Promise<void> {
-  const code =
-    options.first === undefined ? await codeOfCluster(options, context) : codeOfNewCluster(options)
+  const { code, ownKeys } =
+    options.first === undefined
+      ? await codeOfCluster(options, context)
+      : { code: codeOfNewCluster(options), ownKeys: true }
+  const isByHand = options.exchange === true && !ownKeys
+  if (isByHand) context.err.write(`${typedHere(BY_HAND, options.api)}\n`)
   // The code of the key that is replaced is none to give away.
   const text = options.exchange ? null : joinCodeText(code)
   const { cluster, seeds } = code
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
-  else if (text === null) context.out.write(`${EXCHANGING}\n`)
+  else if (text === null)
+    context.out.write(isByHand ? '' : `${typedHere(EXCHANGING, options.api)}\n`)
   else if (options.quiet) context.out.write(`${text}\n`)
   else context.out.write(`${inviting(text).join('\n')}\n`)
 }
 
 /** The code of the cluster that is asked. With --exchange that cluster gets a new key, which ends the code. */
-async function codeOfCluster(options: CodeOptions, context: CommandContext): Promise<JoinCode> {
+async function codeOfCluster(
+  options: CodeOptions,
+  context: CommandContext,
+): Promise<{ readonly code: JoinCode; readonly ownKeys: boolean }> {
   const url = targetOf(options.api, context)
-  const { name, hostId, address, cluster, keyring } = await ask(url, 'GET /v1/info', {})
+  const {
+    name,
+    hostId,
+    address,
+    cluster,
+    keyring,
+    ownKeys = true,
+  } = await ask(url, 'GET /v1/info', {})
   if (keyring === null)
     throw new CommandFailure(
       `The cluster ${cluster} has no keys, so there is no code: further hosts join with ` +
@@ -58,7 +77,8 @@ async function codeOfCluster(options: CodeOptions, context: CommandContext): Pro
   if (options.exchange) await addKey(keyring, true)
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
   const seeds = [address, ...others.map((member) => member.address)]
-  return { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
+  const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
+  return { code, ownKeys }
 }
 
 /** The key with which the agent `name` seals: the first one of its keyring. */

@@ -16,8 +16,15 @@ export async function keyStatus(options: QueryOptions, context: CommandContext):
   const url = targetOf(options.api, context)
   const { members } = await ask(url, 'GET /v1/gossip', {})
   const doctor = await ask(url, 'GET /v1/doctor', {})
+  // A member of the ring that was stopped by `murmur leave` comes back, and needs the keys.
+  const listed = members.some(({ gone }) => gone !== null)
+    ? (await ask(url, 'GET /v1/status', {})).nodes
+    : []
+  const staying = new Set(
+    listed.filter(({ state }) => state !== 'left').map(({ hostId }) => hostId),
+  )
   const nodes = members
-    .filter(({ gone }) => gone === null)
+    .filter(({ gone, hostId }) => gone === null || staying.has(hostId))
     .map(({ name, hostId, liveness, facts }) => {
       const said = readEncryption(facts.find(({ key }) => key === ENCRYPTION_FACT)?.text)
       return { name, hostId, liveness, encryption: said.mode, keys: said.keys }

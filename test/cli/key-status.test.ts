@@ -1,0 +1,29 @@
+/** `murmur key status` against an agent that is played. */
+import { expect, test } from '@jest/globals'
+import { run } from '../../src/cli/run.js'
+import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
+
+test('a member that was stopped is listed, and one that left for good is not', async () => {
+  const nodes = [
+    nodeStatus(1),
+    nodeStatus(2, { liveness: 'down' }),
+    nodeStatus(3, { liveness: 'down', state: 'left' }),
+  ]
+  const members = nodes.map(({ hostId, name, address, dc, rack, liveness }) => ({
+    ...{ hostId, name, address, dc, rack, liveness, gone: liveness === 'up' ? null : 'left' },
+    ...{ generation: 1, incarnation: 0, phi: null, version: 1, ring: null, self: false, facts: [] },
+  }))
+  const answers: Readonly<Record<string, unknown>> = {
+    '/v1/gossip': { members },
+    '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
+    '/v1/status': clusterStatus(nodes),
+  }
+  const world = new FakeWorld()
+  await withServer(
+    ({ url = '' }, response) => json(response, answers[url]),
+    async (api) => {
+      expect(await run(['key', 'status', '--json', '--api', api], world)).toBe(0)
+    },
+  )
+  expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }] })
+})
