@@ -372,3 +372,22 @@ test.each([
     process.stderr.isTTY = was
   }
 })
+
+test('a fence that is empty, as from a variable that is not set, is named', async () => {
+  const row = {
+    keyspace: 'shop',
+    key: 'a',
+    level: 'QUORUM',
+    stamp: '1.0@a',
+    seen: '1.0',
+    missed: [],
+  }
+  const world = new FakeWorld()
+  await withServer(
+    (_, response) => void response.end(JSON.stringify(row)),
+    async (api) => {
+      expect(await run(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], world)).toBe(0)
+    },
+  )
+  expect(world.err.text).toContain('--fence is empty')
+})

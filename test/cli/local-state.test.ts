@@ -18,15 +18,18 @@ import {
   sharedEnvironment,
   commandLine,
   isRunning,
+  lastWords,
   placesOf,
   signalAgent,
   startAgent,
 } from '../../src/cli/local/process.js'
 import { newState, readState, remember, writeState } from '../../src/cli/local/state.js'
 import type { LocalAgent } from '../../src/cli/local/state.js'
+import { droppedText } from '../../src/cli/local/up.js'
 import { seesAll } from '../../src/cli/local/wholeness.js'
 import { run } from '../../src/cli/run.js'
 import { dirFlag, ownName } from '../../src/cli/local/own-name.js'
+import { until } from '../until.js'
 import { FakeWorld, clusterStatus, nodeStatus } from './fake-world.js'
 
 let dir = ''
@@ -375,4 +378,31 @@ test('agents that are started together share no variable that is meant for one',
     MURMUR_KV: 'true',
     PATH: '/bin',
   })
+})
+
+test('no agent is added beyond the last port', async () => {
+  writeState(dir, { ...stateWith(agent(1)), basePort: highestBase(1) })
+  await expect(addAgent(dir)).rejects.toThrow(`a --base-port of at most ${highestBase(2)}`)
+})
+
+test('a cluster that runs already in another folder is asked at its own address', async () => {
+  writeState(
+    dir,
+    stateWith({ ...agent(1, played()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
+  )
+  await expect(startCluster({ dir, flags: [] })).rejects.toThrow('status --api 127.0.0.1:9034`')
+})
+
+test('the last words of an agent are those since its last start', async () => {
+  for (const words of ['before', 'now']) {
+    startAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
+    await until(() => lastWords(dir, 'n1').endsWith(words), 'it has spoken')
+  }
+  expect(lastWords(dir, 'n1')).toBe('now')
+})
+
+test('flags of the last start that are not given again are named', () => {
+  const former = ['--expect', '3', '--kv', '--profile', 'calm']
+  expect(droppedText(former, ['--profile=wan'])).toMatch(/ had --kv\.\n$/)
+  expect(droppedText(former, former.slice(2))).toBe('')
 })

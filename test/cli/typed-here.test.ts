@@ -61,6 +61,9 @@ test('what names an agent, or is for the host with the keyring, stays as it is',
 test('the agent is found in the call', () => {
   expect(apiIn(['doctor', '--api', 'n2'])).toBe('n2')
   expect(apiIn(['doctor', '--api=n2'])).toBe('n2')
+  // The last one is asked, as after an alias that has one.
+  expect(apiIn(['doctor', '--api', 'n1', '--api', 'n2'])).toBe('n2')
+  expect(apiIn(['doctor', '--api', 'n1', '--api=n2'])).toBe('n2')
   expect(apiIn(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
 })
 

@@ -55,9 +55,9 @@ export function elsewhereIn(answer: unknown): readonly string[] {
   return HERE.has(fields.get('do')) && !fields.has('on') ? [] : [says]
 }
 
-/** The value of --api in a call. */
+/** The value of --api in a call; of several the last one counts. */
 export function apiIn(args: readonly string[]): string | undefined {
   const own = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined)
-  const at = own.indexOf('--api')
-  return at >= 0 ? own[at + 1] : own.find((word) => word.startsWith('--api='))?.slice(6)
+  const at = own.findLastIndex((word) => /^--api(=|$)/.test(word))
+  return own[at] === '--api' ? own[at + 1] : own[at]?.slice('--api='.length)
 }

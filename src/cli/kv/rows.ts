@@ -17,7 +17,7 @@ export async function putRow(
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const given = { keyspace, key, ...conditionsIn(options), body: value }
+  const given = { keyspace, key, ...conditionsIn(options, context), body: value }
   const answer = await ask(targetOf(options.api, context), 'PUT /v1/kv/:keyspace/:key', given, HOW)
   print(answer, `Written at ${answer.level}${missedText(answer.missed)}.`, options, context)
 }
@@ -29,7 +29,7 @@ export async function getRow(
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const given = { keyspace, key, ...conditionsIn(options) }
+  const given = { keyspace, key, ...conditionsIn(options, context) }
   const answer = await ask(targetOf(options.api, context), 'GET /v1/kv/:keyspace/:key', given, HOW)
   if (!answer.found && !options.json)
     throw new CommandFailure(`There is no row ${JSON.stringify(key)} in ${keyspace}.`)
@@ -44,7 +44,7 @@ export async function deleteRow(
   options: KvOptions,
   context: CommandContext,
 ): Promise<void> {
-  const given = { keyspace, key, ...conditionsIn(options) }
+  const given = { keyspace, key, ...conditionsIn(options, context) }
   const url = targetOf(options.api, context)
   const answer = await ask(url, 'DELETE /v1/kv/:keyspace/:key', given, HOW)
   print(answer, `Deleted at ${answer.level}${missedText(answer.missed)}.`, options, context)
@@ -62,7 +62,8 @@ export async function printReplicas(
   print(answer, replicaLines(answer).join('\n'), options, context)
 }
 
-function conditionsIn({ level, seen, fence }: KvOptions) {
+function conditionsIn({ level, seen, fence }: KvOptions, { err }: CommandContext) {
+  if (fence === '') err.write('--fence is empty, and is left out: no token is shown.\n')
   return { level, ...(seen && { seen }), ...(fence && { fence }) }
 }
 

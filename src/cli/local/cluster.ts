@@ -51,7 +51,7 @@ export function runningAgents(dir: string): LocalAgent[] {
 }
 
 /** The --api that other commands need to find a local cluster: none in the usual folder or at the usual port. */
-export function apiFlag(dir: string, cwd: string): string {
+export function apiFlag(dir: string, cwd = process.cwd()): string {
   const [first] = runningAgents(dir)
   const isFound = dirFlag(dir, cwd) === '' || first?.bind === loopback(DEFAULT_BASE_PORT)
   return first === undefined || isFound ? '' : ` --api ${first.api}`
@@ -133,6 +133,11 @@ export function startOne(state: LocalState, agent: LocalAgent, dir: string): Loc
 /** Starts one more agent, with the next number. @param flags of `murmur agent`, for this agent only */
 export async function addAgent(dir: string, flags: readonly string[] = []): Promise<LocalAgent> {
   const { basePort, agents } = stateOf(dir)
+  const highest = highestBase(agents.length + 1)
+  if (basePort > highest)
+    throw new CommandFailure(
+      `There are no ports for a further agent: start the cluster with a --base-port of at most ${highest}.`,
+    )
   const [taken] = await takenPorts(basePort, [agents.length])
   if (taken !== undefined) {
     throw new CommandFailure(`${takenText(taken)}: free it and try again.`)
@@ -169,7 +174,7 @@ function refuseRunning(dir: string): void {
   if (names.length === 0) return
   throw new CommandFailure(
     `A local cluster already runs in ${dir} (${names.join(', ')}): ` +
-      `ask it with \`murmur status\`, or end it with \`murmur local down${dirFlag(dir)}\`.`,
+      `ask it with \`murmur status${apiFlag(dir)}\`, or end it with \`murmur local down${dirFlag(dir)}\`.`,
   )
 }
 

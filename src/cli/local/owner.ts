@@ -6,7 +6,7 @@ import { questionFor } from '../../client/question.js'
 import { follow } from '../client/follow.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
-import { runningAgents } from './cluster.js'
+import { apiFlag, runningAgents } from './cluster.js'
 import { isRunning, lastWords } from './process.js'
 import type { LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
@@ -53,7 +53,7 @@ export async function untilOwner(
   } finally {
     over.abort()
   }
-  say(`Not waiting any longer; ${agent.name} goes on: \`murmur moves\`.`)
+  say(`Not waiting any longer; ${agent.name} goes on: \`murmur moves${apiFlag(dir)}\`.`)
 }
 
 /** The epoch of a local cluster, 0 where it has no ring or none of its agents runs. */

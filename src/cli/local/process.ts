@@ -5,7 +5,7 @@
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
-import { realpathSync, renameSync, statSync } from 'node:fs'
+import { realpathSync, renameSync, statSync, writeSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { agentSettings } from '../../agent/configuration/settings.js'
 import { variableOf, type Setting } from '../../base/settings.js'
@@ -108,7 +108,10 @@ export function sharedEnvironment(given = process.env): NodeJS.ProcessEnv {
 function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number] {
   try {
     mkdirSync(join(out, '..'), { recursive: true })
-    return [openLog(out), openLog(err)]
+    const logs = [openLog(out), openLog(err)] as const
+    // An empty line parts this start from the one before, see `lastWords`.
+    if (statSync(err).size > 0) writeSync(logs[1], '\n')
+    return logs
   } catch (thrown) {
     const why = errorText(thrown)
     throw new CommandFailure(`${join(out, '..')} cannot be written (${why}): check its rights.`)
@@ -178,11 +181,12 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
   }
 }
 
-/** The last lines of an agent's standard error. */
+/** The last lines of an agent's standard error since its last start. */
 export function lastWords(dir: string, name: string, lines = 3): string {
   try {
     const text = readFileSync(placesOf(dir, name).err, 'utf8').slice(-4096)
-    return text.trimEnd().split('\n').slice(-lines).join(' ')
+    const latest = text.split('\n\n').at(-1) ?? ''
+    return latest.trimEnd().split('\n').slice(-lines).join(' ')
   } catch {
     return ''
   }

@@ -19,7 +19,7 @@ import { apiFlag, runningAgents, startCluster } from './cluster.js'
 import { dirFlag, ownName } from './own-name.js'
 import { signalAgent } from './process.js'
 import type { UpOptions } from './options.js'
-import type { LocalAgent } from './state.js'
+import { readState, type LocalAgent } from './state.js'
 import { statusFrom, untilSettled, untilWhole } from './wholeness.js'
 import { stopAll } from './stop-all.js'
 import { pause } from '../../client/when-aborted.js'
@@ -59,7 +59,9 @@ export class LocalUp {
     const forget = this.context.onStop(() => this.askedToStop())
     try {
       const wanted = { dir: this.dir, count, basePort, flags: all }
+      const former = readState(this.dir)?.flags ?? []
       const agents = await alone(this.dir, () => startCluster(wanted))
+      this.context.err.write(droppedText(former, all))
       if (options.detach) await this.leaveRunning(agents, expect !== undefined)
       else await this.stay(agents, options)
     } finally {
@@ -209,6 +211,19 @@ export class LocalUp {
   private say(text: string): void {
     this.context.out.write(`${text}\n`)
   }
+}
+
+/** Names the flags of the start before that are not given now. A ring that is founded needs no --expect any more. */
+export function droppedText(former: readonly string[], given: readonly string[]): string {
+  const names = (flags: readonly string[]): string[] =>
+    flags.flatMap((word) => /^--[^=]+/.exec(word) ?? [])
+  const kept = ['--expect', ...names(given)]
+  const dropped = names(former)
+    .filter((name) => !kept.includes(name))
+    .map((name) => (name === '--keyring' ? '--secure or --keyring' : name))
+  return dropped.length === 0
+    ? ''
+    : `Flags are not kept from the last start, which had ${dropped.join(', ')}.\n`
 }
 
 function startingText({ length }: readonly LocalAgent[]): string {
