@@ -18,15 +18,15 @@ const head = v.looseObject({
   config: v.record(v.string(), v.string()),
 })
 
-/** The last line of a whole one, or why it ends before. `short`: further keyspaces as in the head, found by their damaged rows. */
-const end = v.union([
-  v.strictObject({ rows: v.number(), short: v.optional(v.array(v.string())) }),
-  v.strictObject({ error: v.string() }),
-])
+/** The line behind the rows of a whole one, or why it ends before. Released commands refuse any further field. */
+const end = v.union([v.strictObject({ rows: v.number() }), v.strictObject({ error: v.string() })])
+
+/** Further keyspaces as in the head, found by their damaged rows. It stands behind the end, where released commands do not read. */
+const short = v.looseObject({ short: v.array(v.string()) })
 
 const row = v.union([
   v.strictTuple([v.string(), v.string(), v.string()]),
   v.strictTuple([v.string(), v.string(), v.string(), v.literal('base64')]),
 ])
 
-export const snapshotLines = { head, row, end } as const
+export const snapshotLines = { head, row, end, short } as const

@@ -16,6 +16,8 @@ import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import type { Agent } from '../../src/agent/running.js'
 import { run } from '../../src/cli/run.js'
+import { MemoryStorage } from '../../src/rows/memory-storage.js'
+import { ALL_KEYS } from '../../src/rows/storage.js'
 import { sample } from '../soak.js'
 import { until } from '../until.js'
 import { FakeWorld } from './fake-world.js'
@@ -273,12 +275,30 @@ test('whoever restores what was saved with --partial is told that rows may be mi
   expect(await command('snapshot', 'restore', 'partial.snapshot')).toBe(
     '0 rows written.\nThe snapshot is partial: rows of empty, shop may be missing.\n',
   )
-  // Damaged rows are found after the first line was written.
-  const whole = JSON.stringify({ ...head, ...rest, short: [] })
-  writeFileSync(
-    join(folder, 'damaged.snapshot'),
-    gzipSync(`${whole}\n {"rows":0,"short":["shop"]}\n`),
-  )
+})
+
+test('a snapshot says which damaged rows it lacks, and stays one that released commands take', async () => {
+  const engine = new MemoryStorage()
+  const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
+  const settings = configurationOf({ ...places, kv: true, dataReserve: 1, expect: 1 })
+  await end()
+  const agent = await runAgent(settings, { storage: () => engine })
+  agents.push(agent)
+  await until(() => agent.node.status(agent.now()).epoch !== null, 'a ring')
+  await command('keyspace', 'create', 'shop', '--replication', 'simple:1', '--wait')
+  await command('kv', 'put', 'shop', 'good', '1')
+  await command('kv', 'put', 'shop', 'broken', '2')
+  for await (const batch of engine.scan(ALL_KEYS))
+    for (const { key } of batch.filter((row) => Buffer.from(row.key).includes('broken')))
+      await engine.write([{ key, value: Buffer.from('not what was written') }])
+
+  // Released commands take nothing else for the end of an answer, and read a file no further.
+  const answer = await fetch(`http://${api()}/v1/snapshot?partial=true`)
+  expect(await answer.text()).toMatch(/\n\["shop","good","1"\]\n\{"rows":1\}\n$/)
+  await command('snapshot', 'save', 'damaged.snapshot', '--partial')
+  const text = gunzipSync(readFileSync(join(folder, 'damaged.snapshot'))).toString()
+  expect(text).toContain('\n["shop","good","1"]\n{"rows":1}\n')
+
   expect(await command('snapshot', 'restore', 'damaged.snapshot')).toContain('shop may be missing')
   const { world } = await called('snapshot', 'list', 'damaged.snapshot', '--json')
   expect(JSON.parse(world.out.text)).toMatchObject([{ short: ['shop'] }])

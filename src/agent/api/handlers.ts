@@ -140,7 +140,8 @@ export function servingOf(sources: ApiSources, access: Access | undefined): Serv
       return SENT
     },
     'GET /v1/watch': (asked) => (records.full ? tooMany(sources) : watch(asked, records, sources)),
-    'GET /v1/snapshot': ({ query }) => serveSnapshot(sources, query.partial === 'true'),
+    'GET /v1/snapshot': ({ query }) =>
+      serveSnapshot(sources, query.partial === 'true', query.short === 'true'),
     ...serviceHandlers(sources),
     ...copies.handlers,
     ...rowHandlers(sources, throughput),

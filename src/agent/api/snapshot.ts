@@ -20,8 +20,15 @@ const KEY = new TextDecoder('utf-8', { ignoreBOM: true })
 /** Milliseconds after which something is sent, though only deleted rows were read: a silent agent counts as gone. */
 const QUIET = 10_000
 
-/** @param partial whether rows may be missing because nodes are away, or have damaged them */
-export function serveSnapshot(sources: ApiSources, partial: boolean): HttpAnswer {
+/**
+ * @param partial whether rows may be missing because nodes are away, or have damaged them
+ * @param tellsShort whether a line may follow the end: released commands take the last line of the answer for the end
+ */
+export function serveSnapshot(
+  sources: ApiSources,
+  partial: boolean,
+  tellsShort: boolean,
+): HttpAnswer {
   const { snapshots } = sources
   const record = sources.record()?.record
   if (record === undefined)
@@ -56,7 +63,7 @@ export function serveSnapshot(sources: ApiSources, partial: boolean): HttpAnswer
     }),
     config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
   }
-  return new HttpAnswer(200, piecesOf(head, rows, record, damaged), {
+  return new HttpAnswer(200, piecesOf(head, rows, record, tellsShort ? damaged : []), {
     'content-type': 'application/x-ndjson',
   })
 }
@@ -78,7 +85,7 @@ async function* piecesOf(
   head: object,
   rows: AsyncIterable<Entry> | readonly Entry[],
   record: RingRecord,
-  damaged: ReadonlySet<string>,
+  damaged: Iterable<string>,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
   let text = `${JSON.stringify(head)}\n`
@@ -98,7 +105,8 @@ async function* piecesOf(
       sentAt = monotonic()
     }
     const short = [...damaged].flatMap((label) => keyspaceLabelled(record, label)?.name ?? [])
-    text += `${JSON.stringify({ rows: count, ...(short.length > 0 && { short }) })}\n`
+    text += `${JSON.stringify({ rows: count })}\n`
+    if (short.length > 0) text += `${JSON.stringify({ short })}\n`
   } catch (error) {
     text += `${JSON.stringify({ error: error instanceof Error ? error.message : String(error) })}\n`
   }

@@ -1,6 +1,6 @@
 /**
  * Reads a snapshot file: compressed lines of JSON. The first line describes the cluster, then there is one
- * for each row, and the last one has the number of rows: a file without it is not whole.
+ * for each row, and one with the number of rows: a file without it is not whole.
  */
 import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -84,7 +84,7 @@ function unpacking(): Gunzip {
   return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/** @param short is given the keyspaces that the last line names */
+/** @param short is given the keyspaces that a line behind the number of rows names */
 async function* rowsIn(
   file: string,
   lines: AsyncGenerator<string, void, undefined>,
@@ -102,7 +102,8 @@ async function* rowsIn(
     }
     const last = v.safeParse(snapshotLines.end, json)
     if (!last.success || !('rows' in last.output) || last.output.rows !== count) break
-    for (const name of last.output.short ?? []) short.add(name)
+    const more = v.safeParse(snapshotLines.short, parsedJson((await lines.next()).value ?? ''))
+    if (more.success) for (const name of more.output.short) short.add(name)
     // The checksum comes behind the last line.
     await lines.next()
     return

@@ -27,8 +27,8 @@ import type { SaveOptions } from './options.js'
 
 /** A snapshot has all rows, so only its owner may read it. */
 const PRIVATE = 0o600
-/** Bytes that are kept for the last line, which is far shorter. */
-const TAIL = 4096
+/** Bytes that are kept for the last two lines, of which one may name all keyspaces. */
+const TAIL = 256 * 1024
 const LINE_FEED = 0x0a
 /**
  * After so long without a piece the agent counts as gone. Between two pieces it reads rows from other
@@ -101,7 +101,7 @@ async function gather(
   context: CommandContext,
   signal: AbortSignal,
 ): Promise<number> {
-  const { path } = questionFor('GET /v1/snapshot', { partial: partial === true })
+  const { path } = questionFor('GET /v1/snapshot', { partial: partial === true, short: true })
   const response = await reach(url, path, { signal, patience: SILENCE_MS })
   const progress = await progressFor(context, false)
   let lines = 0
@@ -127,9 +127,15 @@ async function gather(
   } finally {
     progress.end()
   }
+  const ending = tail
+    .toString()
+    .trimEnd()
+    .split('\n')
+    .slice(-2)
+    .map((line) => parsedJson(line))
   const last = v.safeParse(
     snapshotLines.end,
-    parsedJson(tail.toString().trimEnd().split('\n').at(-1) ?? ''),
+    ending.findLast((line) => !v.is(snapshotLines.short, line)),
   )
   if (!last.success) throw new CommandFailure('The agent ended before all was saved: try again.')
   if ('rows' in last.output) return last.output.rows
