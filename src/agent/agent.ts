@@ -131,9 +131,11 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => wires.close())
     const address = await advertised(placed, bound, resolver, (text) => log.say('info', text))
     const sources = deferred<ApiSources>()
-    const api = await openApiAt(placed, sources.promise, log)
+    const access = await accessOf(placed, log)
+    undo.push(() => access?.close())
+    const api = await openApiAt(placed, sources.promise, access, log)
     undo.push(() => api?.close())
-    const consul = await openConsulAt(placed, sources.promise, api?.access, log)
+    const consul = await openConsulAt(placed, sources.promise, access, log)
     undo.push(() => consul?.close())
     const dns = await openDnsAt(placed, sources.promise)
     undo.push(() => dns?.close())
@@ -176,6 +178,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
       ...self,
       configuration,
       address,
+      access,
       api,
       consul,
       dns,
@@ -375,13 +378,14 @@ function nodeOf(configuration: Configuration, opened: Opened, address: Address):
 async function openApiAt(
   given: Configuration,
   sources: Promise<ApiSources>,
+  access: Access | undefined,
   log: Log,
 ): Promise<Api | undefined> {
   try {
-    return await openApiWhere(given, given.api, sources, log)
+    return await openApiWhere(given, given.api, sources, access, log)
   } catch (error) {
     if (given.apiElse === '' || !(error instanceof OperatorError)) throw error
-    const opened = await openApiWhere(given, given.apiElse, sources, log)
+    const opened = await openApiWhere(given, given.apiElse, sources, access, log)
     const place = opened ? `This agent listens at ${opened.address}` : 'This agent has no API'
     const next = `${place}; --api or MURMUR_AGENT_API sets that.`
     log.say('info', `MURMUR_API=${given.api} says whom commands ask. ${next}`)
@@ -393,21 +397,21 @@ async function openApiWhere(
   given: Configuration,
   api: string,
   sources: Promise<ApiSources>,
+  access: Access | undefined,
   log: Log,
 ): Promise<Api | undefined> {
-  const { apiHosts, apiOpen, tokensFile, apiCert, apiKey } = given
+  const { apiHosts, apiOpen, apiCert, apiKey } = given
   // An agent that was told no address takes the next free port where the usual one is taken.
   const isChosen = isGiven(given.origins, 'api') && given.apiElse === ''
   const isFree = isUnplaced(given) && !isChosen && api === ownSettings.api.default
   const place = api === 'off' ? undefined : apiPlace(api)
   if (place === undefined) return undefined
   const certificate = await certificateOf({ apiCert, apiKey }, log)
-  const access = await accessOf(tokensFile, log)
   // With tokens a page of another site gets nothing, for it has none. Without --api-open programs may ask by
   // any name, as released builds let them.
   const anyName = access !== undefined || !apiOpen
   try {
-    const options = { names: apiHosts, anyName, access, certificate }
+    const options = { names: apiHosts, anyName, isFree, access, certificate }
     const open = (at: ApiPlace): Promise<Api> => openApi(at, sources, options)
     const opened =
       'port' in place && isFree
@@ -417,7 +421,6 @@ async function openApiWhere(
       log.say('warn', `The API at ${opened.address} ${PLAIN_TOKENS}`)
     return opened
   } catch (error) {
-    access?.close()
     certificate?.close()
     throw error
   }
@@ -433,7 +436,7 @@ async function openConsulAt(
   const place = splitAddress(consul)
   if (place === undefined) return undefined
   const { openConsul } = await import('./consul/listener.js')
-  const opened = await openConsul(place, sources, access ?? (await accessOf(tokensFile, log)))
+  const opened = await openConsul(place, sources, access)
   if (tokensFile !== '' && isBeyondLoopback(opened.address))
     log.say('warn', `The port for Patroni at ${opened.address} ${PLAIN_PATRONI}`)
   if (!isOpenApi(opened.address, { tokensFile }) || apiOpen) return opened
@@ -471,7 +474,11 @@ async function certificateOf(files: CertificateFiles, log: Log): Promise<Certifi
   return openCertificate(files, (level, text) => log.say(level, text))
 }
 
-async function accessOf(tokensFile: string, log: Log): Promise<Access | undefined> {
-  if (tokensFile === '') return undefined
+/** Reads the tokens file only where a port asks for tokens. */
+async function accessOf(
+  { tokensFile, api, consul }: Configuration,
+  log: Log,
+): Promise<Access | undefined> {
+  if (tokensFile === '' || (api === 'off' && splitAddress(consul) === undefined)) return undefined
   return openAccess(tokensFile, (level, text) => log.say(level, text))
 }

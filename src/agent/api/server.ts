@@ -26,7 +26,6 @@ export interface Api {
   /** The addresses at which it listens: two for `localhost`, else one. */
   readonly posts: readonly ListeningAddress[]
   readonly certificate: Certificate | undefined
-  readonly access: Access | undefined
   /**
    * Refuses further requests, and resolves once those before are answered, or have had their time.
    * Streams go on.
@@ -50,6 +49,8 @@ export interface ApiOptions {
   readonly access?: Access | undefined
   /** Without it the API speaks plain HTTP. */
   readonly certificate?: Certificate | undefined
+  /** Whether another port is tried where this one is taken, also by another worker of `node:cluster`. */
+  readonly isFree?: boolean
 }
 
 /**
@@ -63,14 +64,14 @@ export async function openApi(
   sources: Promise<ApiSources>,
   options: ApiOptions = {},
 ): Promise<Api> {
-  const { names = [], anyName = false, access, certificate } = options
+  const { names = [], anyName = false, isFree = false, access, certificate } = options
   if ('path' in place) {
     // No browser reaches a Unix socket, so there are no names of hosts to check.
     const door = new ApiDoor(sources, undefined, { access })
     const server = door.add()
     await listenAtPath(server, place.path, 'api')
     const posts = [unixPost(server, place.path, 'api')]
-    return apiOf(door, { address: `unix:${place.path}`, posts, access, certificate: undefined })
+    return apiOf(door, { address: `unix:${place.path}`, posts, certificate: undefined })
   }
   const { host, port } = place
   const numeric = await numericHost(host, 'api')
@@ -80,7 +81,7 @@ export async function openApi(
   const hosts = { boundToLoopback, names: known, anyName }
   const door = new ApiDoor(sources, hosts, { access, certificate })
   const server = door.add()
-  const bound = await listenOn(server, numeric, port, 'api')
+  const bound = await listenOn(server, numeric, port, 'api', isFree || port === 0)
   // The name stands for two addresses; a host without IPv6 has only the one.
   const posts = [postOf(server, numeric, bound)]
   if (host.toLowerCase() === 'localhost' && numeric !== '::1') {
@@ -90,7 +91,7 @@ export async function openApi(
       () => undefined,
     )
   }
-  return apiOf(door, { address: joinAddress(numeric, bound), posts, access, certificate })
+  return apiOf(door, { address: joinAddress(numeric, bound), posts, certificate })
 }
 
 function apiOf(door: ApiDoor, place: Omit<Api, 'retire' | 'close'>): Api {
@@ -147,7 +148,6 @@ class ApiDoor {
 
   async close(): Promise<void> {
     this.dismiss()
-    this.guards.access?.close()
     this.guards.certificate?.close()
     this.routes?.then((routes) => routes.close()).catch(() => undefined)
     await Promise.all([...this.servers.keys()].map(closeServer))

@@ -5,6 +5,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Engine, StorageError } from '../../rows/storage.js'
 import { DiskReserve } from '../disk/free-room.js'
+import { storageError } from '../disk/level-file.js'
 import { PRIVATE_DIRECTORY } from '../disk/private-files.js'
 import { errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
@@ -55,7 +56,7 @@ export async function openStorage(
     return storage
   } catch (error) {
     await storage.close()
-    throw error
+    throw error instanceof OperatorError ? error : storageError(directory, error)
   }
 }
 
@@ -64,7 +65,9 @@ async function openEngine(
   { name, open }: NamedEngine,
 ): Promise<EngineStorage> {
   const own = join(directory, 'engine')
-  await mkdir(own, { recursive: true, mode: PRIVATE_DIRECTORY })
+  await mkdir(own, { recursive: true, mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
+    throw storageError(directory, error)
+  })
   const care = { name, heard, room: new DiskReserve(directory, reserve), ...(onCut && { onCut }) }
   return new EngineStorage(await openedEngine({ name, open }, own), care)
 }

@@ -59,6 +59,8 @@ export class WatchedEngine implements Engine {
   private readonly underWay = new Set<Promise<unknown>>()
   /** How many calls have missed their deadline and are still under way. */
   private overdue = 0
+  /** Scans that broke off meanwhile, and may hold a cursor or a connection; bounded by those that were under way. */
+  private readonly abandoned: AsyncIterator<unknown>[] = []
   private closed = false
 
   constructor(engine: Engine, care: EngineCare) {
@@ -119,6 +121,7 @@ export class WatchedEngine implements Engine {
     } finally {
       // An engine that does not answer would hold this up too.
       if (this.overdue === 0) await batches.return?.()
+      else this.abandoned.push(batches)
     }
   }
 
@@ -202,11 +205,15 @@ export class WatchedEngine implements Engine {
       }, this.care.patience ?? PATIENCE)
       const end = (): void => {
         clearTimeout(timer)
-        if (isLate) this.overdue--
+        if (isLate && --this.overdue === 0) void this.endAbandoned()
       }
       // An engine that works in this thread may throw at once, or answer without a promise.
       void (async () => work())().finally(end).then(resolve, reject)
     })
+  }
+
+  private async endAbandoned(): Promise<void> {
+    await Promise.allSettled(this.abandoned.splice(0).map(async (scan) => scan.return?.()))
   }
 
   private heard(trouble: StorageError): StorageError {

@@ -38,7 +38,7 @@ interface Expected {
 /** @throws {OperatorError} data.forgotten, rows.missing */
 export function checkRows(directory: string, { kv, keptRows, anew }: Expected): void {
   const rows = rowsIn(directory)
-  if (!kv && existsSync(rows)) throw forgotten(directory)
+  if (!kv && !isEmpty(rows)) throw forgotten(directory)
   if (kv && keptRows && isEmpty(rows)) throw missing(rows, anew)
 }
 
@@ -46,7 +46,12 @@ export function checkRows(directory: string, { kv, keptRows, anew }: Expected): 
 const OF_STORE = /^(CURRENT|engine.*\.json|.*\.(log|ldb|sst))$/
 
 function isEmpty(directory: string): boolean {
-  return !existsSync(directory) || !readdirSync(directory).some((name) => OF_STORE.test(name))
+  try {
+    return !readdirSync(directory).some((name) => OF_STORE.test(name))
+  } catch {
+    // A folder that cannot be read may hold rows: opening the store says what is wrong with it.
+    return !existsSync(directory)
+  }
 }
 
 function forgotten(directory: string): OperatorError {

@@ -99,7 +99,8 @@ export class Checksum {
   /** Counts an entry in, instead of the former one of that key, or with null out. */
   set(key: string, bytes: Uint8Array | null): void {
     const former = this.parts.get(key) ?? 0
-    const part = bytes === null ? undefined : crc32(bytes, crc32(Buffer.from(key)))
+    // In one call: for some empty arrays Node's `crc32` ignores the value before.
+    const part = bytes === null ? undefined : crc32(Buffer.concat([Buffer.from(key), bytes]))
     this.sum = (this.sum - former + (part ?? 0)) >>> 0
     if (part === undefined) this.parts.delete(key)
     else this.parts.set(key, part)

@@ -3,10 +3,11 @@
  * have changed. A file that cannot be read changes nothing: the former keys go on.
  */
 import { open } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
-import { replaceFile } from '../disk/whole-file.js'
+import { replaceFile, syncFolder } from '../disk/whole-file.js'
 import { FileWatch } from '../system/file-watch.js'
 import { textOf } from '../../client/text-file.js'
 import { keyLine, readKeyring, type Keyring } from '../keys/keyring.js'
@@ -40,6 +41,8 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
   const lines = [...(mode === undefined ? [] : [`encryption ${mode}`]), ...keys.map(keyLine)]
   try {
     await replaceFile(path, `${HEAD}${lines.join('\n')}\n`)
+    // Others forget the former key once this agent says that it has the new one. Not every folder can be synced.
+    await syncFolder(dirname(path)).catch(() => undefined)
   } catch (error) {
     throw new OperatorError(
       'keyring.unwritable',

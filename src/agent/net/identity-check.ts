@@ -127,7 +127,10 @@ export function whoLivesAt(
     })
     // The socket is connected, so the system tells it at once where nobody listens (ECONNREFUSED).
     socket.on('error', () => end())
-    socket.bind({ address: from }, () => void connected(socket, to).then(ask, () => undefined))
+    socket.bind(
+      { address: from, exclusive: true },
+      () => void connected(socket, to).then(ask, () => undefined),
+    )
   })
 }
 

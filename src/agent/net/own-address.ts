@@ -54,17 +54,20 @@ export async function advertised(
   resolver: Pick<Resolver, 'addresses'>,
   say: (text: string) => void,
 ): Promise<Address> {
-  if (advertise === '') {
-    const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
-      all.map((one) => ({ ...one, name })),
-    )
-    return ownAddress(bound, { interfaces, seeds, resolver, say })
-  }
-  const [host, port] = hostAndPort(advertise)
-  return canonical(
-    await numericHost(host, 'advertise', bound.version),
-    port === 0 ? bound.port : port,
+  const [host, given] = hostAndPort(advertise)
+  const port = given === 0 ? bound.port : given
+  // Whoever sends to a wildcard reaches its own host: of such an address only the port counts.
+  if (advertise !== '' && !isWildcard(host))
+    return canonical(await numericHost(host, 'advertise', bound.version), port)
+  const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
+    all.map((one) => ({ ...one, name })),
   )
+  return ownAddress({ ...bound, port }, { interfaces, seeds, resolver, say })
+}
+
+/** Whether a socket that is bound there listens at all addresses of its host. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
 }
 
 /** Splits an address that the settings have checked. */
@@ -77,7 +80,7 @@ export async function ownAddress(
   bound: Pick<Bound, 'host' | 'port' | 'version'>,
   { interfaces, seeds, resolver, say, sourceOf: ask = sourceOf }: Surroundings,
 ): Promise<Address> {
-  if (bound.host !== '0.0.0.0' && bound.host !== '::') return canonical(bound.host, bound.port)
+  if (!isWildcard(bound.host)) return canonical(bound.host, bound.port)
   const family = bound.version === 4 ? 'IPv4' : 'IPv6'
   const outer = interfaces.filter((one) => !one.internal && !isLinkLocal(one.address))
   const ofFamily = outer.filter((one) => one.family === family)

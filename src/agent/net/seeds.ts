@@ -16,6 +16,8 @@ const AGAIN: Millis = 30_000
 const FIRST_RETRY: Millis = 1000
 /** Between two reports of one seed that cannot be resolved. */
 const SAY_AGAIN: Millis = 60_000
+/** While the name service takes longer than this, the addresses that are known already are handed on. */
+const SLOW: Millis = 1000
 /** Most addresses given to the node, which keeps as many seeds. */
 const MOST = 64
 
@@ -99,22 +101,34 @@ export class SeedLookup {
   }
 
   list(): readonly SeedState[] {
-    return [...this.states.values()]
+    return [...new Set(this.wanted)].flatMap((seed) => this.states.get(seed) ?? [])
   }
 
   private async resolveAll(): Promise<void> {
-    for (const seed of this.wanted) {
+    const { wanted } = this
+    const meanwhile = setInterval(() => this.handOn(true), SLOW).unref()
+    for (const seed of [...wanted.filter(isNumeric), ...wanted.filter((one) => !isNumeric(one))]) {
       const state = await this.resolve(seed)
-      if (this.stopped) return
+      if (this.stopped) break
       this.states.set(seed, state)
       if (state.problem !== undefined) this.tell(seed, state.problem)
     }
+    clearInterval(meanwhile)
+    if (this.stopped) return
+    this.handOn(false)
+    this.schedule()
+  }
+
+  /** @param isEarly whether the name service is still being asked: then only what leads to others is worth telling */
+  private handOn(isEarly: boolean): void {
     const states = this.list()
     const found = new Set(states.flatMap(({ addresses }) => addresses))
+    if (isEarly && (found.size === 0 || this.stopped)) return
     const self = states.some(({ isSelf }) => isSelf)
-    const unresolved = states.some((of) => of.problem !== undefined && of.addresses.length === 0)
+    const unresolved =
+      this.wanted.some((seed) => !this.states.has(seed)) ||
+      states.some((of) => of.problem !== undefined && of.addresses.length === 0)
     this.options.onAddresses([...found].slice(-MOST), { self, unresolved })
-    this.schedule()
   }
 
   private async resolve(seed: string): Promise<SeedState> {

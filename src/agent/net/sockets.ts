@@ -24,7 +24,7 @@ export async function bindSockets(host: string, port: number, setting = 'bind'):
   const numeric = await numericHost(host, setting)
   for (let left = TRIES; ; left--) {
     const tcp = createServer({ noDelay: true })
-    const chosen = await listenOn(tcp, numeric, port, setting)
+    const chosen = await listenOn(tcp, numeric, port, setting, true)
     try {
       const udp = await bindUdp(numeric, chosen)
       return { udp, tcp, host: numeric, port: chosen, version: versionOf(numeric) }
@@ -37,14 +37,21 @@ export async function bindSockets(host: string, port: number, setting = 'bind'):
   }
 }
 
-/** Lets a TCP server listen. @returns its port @throws {OperatorError} naming the address and the setting */
+/**
+ * Lets a TCP server listen.
+ *
+ * @param exclusive whether the port is for this process alone: workers of `node:cluster` else share it, and none finds it taken
+ * @returns its port
+ * @throws {OperatorError} naming the address and the setting
+ */
 export async function listenOn(
   server: Server,
   host: string,
   port: number,
   setting: string,
+  exclusive = port === 0,
 ): Promise<number> {
-  await listening(server, { host, port }).catch((error: unknown) => {
+  await listening(server, { host, port, exclusive }).catch((error: unknown) => {
     throw bindFailure(error, 'TCP', joinAddress(host, port), setting)
   })
   const address = server.address()

@@ -6,7 +6,7 @@ import { isLoopback, joinAddress, splitAddress } from '../../base/address.js'
 import type { Address, Channel, Ending } from '../../base/machine.js'
 import { Datagrams } from './datagrams.js'
 import { EndpointParser } from './endpoints.js'
-import { isHere } from './own-address.js'
+import { isHere, isWildcard } from './own-address.js'
 import type { Shield } from './shield.js'
 import { isBoundTo, type ListeningAddress } from './listening-address.js'
 import { bindUdp, listenOn, type Bound } from './sockets.js'
@@ -46,7 +46,7 @@ export class Wires {
       {
         address: `TCP ${address}`,
         stands: () => isBoundTo(port, tcp),
-        open: () => listenOn(tcp.close(), host, port, 'bind'),
+        open: () => listenOn(tcp.close(), host, port, 'bind', true),
       },
     ]
   }
@@ -61,7 +61,7 @@ export class Wires {
     const { host, port } = this.bound
     const place = splitAddress(address)
     if (place === undefined || place.port !== port) return false
-    const isEverywhere = host === '0.0.0.0' || host === '::'
+    const isEverywhere = isWildcard(host)
     if (isLoopback(place.host) && !isLoopback(host)) return isEverywhere || isNamed
     if (!isEverywhere) return place.host === host
     return isHere(place.host)

@@ -7,6 +7,12 @@
 const CODES: Readonly<Record<string, number>> = {
   /** The settings would open the API to other hosts without a token. */
   'api.open': 2,
+  'consul.open': 2,
+  /** They contradict each other. */
+  'data.twice': 2,
+  'ephemeral.rows': 2,
+  'keyring.none': 2,
+  'storage.unused': 2,
   /** They would found a second ring. */
   'new.again': 2,
   'new.replace': 2,

@@ -72,8 +72,8 @@ export function lastRequestsOf(server: HttpServer): () => Promise<void> {
   server.on('connection', (socket) => keep(socket, FIRST))
   server.prependListener('request', ({ headers, socket }, response) => {
     if (isClosing) endConnection(response)
-    // A stream of events has no end to wait for.
-    if (headers.accept?.includes('text/event-stream') === true) return
+    // A stream of events has no end to wait for. A client that names another type too may get an ordinary answer.
+    if (/^text\/event-stream[^,]*$/.test(headers.accept ?? '')) return
     if (socket.destroyed) return
     keep(socket, 0)
     const answers = open.get(socket) ?? new Set()

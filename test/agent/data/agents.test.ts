@@ -3,7 +3,7 @@
  * elsewhere; all on the port that gossip uses.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
@@ -11,6 +11,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import type { Agent } from '../../../src/agent/running.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
 import { tokenIn } from '../../../src/rows/row.js'
 import { Placement } from '../../../src/ring/placement.js'
 import { network } from '../../../src/ring/replication.js'
@@ -186,6 +187,31 @@ test('rows that lie in the data directory are not forgotten', async () => {
     next: expect.stringMatching(/^Start it with `kv`; .* away\.$/),
   })
 })
+
+test('a start whose engine failed leaves no rows that would have to be kept', async () => {
+  const dataDir = join(base, 'tried')
+  await mkdir(dataDir)
+  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir }
+  const storage = () => Promise.reject(new Error('no server'))
+  const tried = runAgent(configurationOf({ ...own, kv: true }), { storage })
+  await expect(tried).rejects.toMatchObject({ code: 'rows.failed' })
+  await (await runAgent(configurationOf(own))).stop('now')
+})
+
+test.each([undefined, () => new MemoryStorage()])(
+  'rows whose folder cannot be read are no error that nobody foresaw (engine: %p)',
+  async (storage) => {
+    const dataDir = join(base, 'unread')
+    const own = configurationOf({ bind: '127.0.0.1:0', api: 'off', dataDir, kv: true })
+    const keeper = await runAgent(own, { storage })
+    await keeper.ready
+    await keeper.stop('now')
+    // Rights would not keep root out.
+    await rm(join(dataDir, 'rows'), { recursive: true })
+    await writeFile(join(dataDir, 'rows'), '')
+    await expect(runAgent(own, { storage })).rejects.toMatchObject({ code: 'rows.failed' })
+  },
+)
 
 test('rows that are gone are missed, whether their folder is empty or away', async () => {
   const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1'), kv: true }

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { summed } from '../../../src/agent/data/summed-storage.js'
 import { EngineStorage } from '../../../src/agent/data/watched-engine.js'
 import { engineFrom } from '../../../src/agent/data/engine-from.js'
 import { openStorage, type OpenEngine } from '../../../src/agent/data/open-storage.js'
@@ -329,4 +330,29 @@ test('a first start that fails late leaves nothing running, and does not make th
   expect(left).toHaveLength(0)
   await (await start([])).stop('now')
   server.close()
+})
+
+test('a scan that broke off while the engine was silent is ended once it answers', async () => {
+  const engine = new MemoryStorage()
+  let cursors = 0
+  let answer = (): void => undefined
+  engine.get = () => new Promise((resolve) => (answer = () => resolve(undefined)))
+  engine.scan = async function* () {
+    cursors++
+    try {
+      for (;;)
+        yield await Promise.resolve([{ key: entry.key, value: summed(entry.key, entry.value) }])
+    } finally {
+      cursors--
+    }
+  }
+  const storage = over(engine)
+  const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
+  await scan.next()
+  await expect(storage.get(entry.key)).rejects.toThrow('has not answered')
+  await expect(scan.next()).rejects.toThrow('has not answered')
+  expect(cursors).toBe(1)
+  answer()
+  await new Promise(setImmediate)
+  expect(cursors).toBe(0)
 })

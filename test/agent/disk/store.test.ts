@@ -198,3 +198,8 @@ test('a disk that does not answer is told of, and answers count once they come',
   expect(answers).toEqual([true])
   expect(hung).toBe(1)
 })
+
+test('an empty value has one sum, whatever memory it is a part of', () => {
+  const sumOf = (bytes: Uint8Array) => Checksum.over(new Map([['a', bytes]])).bytes()
+  expect(sumOf(new Uint8Array(new ArrayBuffer(0)))).toEqual(sumOf(new Uint8Array(4).subarray(4)))
+})

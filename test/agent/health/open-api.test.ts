@@ -12,6 +12,7 @@ import { runAgent } from '../../../src/agent/agent.js'
 import { newGrant } from '../../../src/agent/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
+import type { OperatorError } from '../../../src/agent/failure.js'
 import { exitCodeOf } from '../../../src/agent/process/exit-codes.js'
 import type { Agent } from '../../../src/agent/running.js'
 import { findingsTold } from '../../../src/cluster/reports/findings-fact.js'
@@ -67,6 +68,22 @@ test('a new node does not open its API to other hosts, unless that is asked for 
   await expect(start({ api: EVERYWHERE })).rejects.toMatchObject(refused)
   const open = await start({ api: EVERYWHERE, apiOpen: true })
   expect(findings(open)).toEqual([])
+})
+
+test.each([
+  { ephemeral: true, kv: true },
+  { kv: true, ownData: true },
+  { storage: 'engine.mjs' },
+  { encryption: 'require' },
+  { consul: EVERYWHERE },
+])('no supervisor starts an agent again whose settings cannot work: %j', async (given) => {
+  const code = await start(given).then(String, (error: unknown) => (error as OperatorError).code)
+  expect(exitCodeOf(code)).toBe(2)
+})
+
+test('an agent that is to advertise a wildcard tells an address that it has, with that port', async () => {
+  const { address } = await start({ advertise: '0.0.0.0:7000' })
+  expect(address).toBe('127.0.0.1:7000')
 })
 
 test('one that did so before goes on with every start, and its doctor calls it grave', async () => {
@@ -134,4 +151,13 @@ test('the socket of a process that was killed is taken over, and no other file i
   expect(await readFile(path, 'utf8')).toBe('a letter')
   const missing = join(base, 'none', 'api.sock')
   await expect(start({ api: `unix:${missing}` })).rejects.toMatchObject({ code: 'socket.refused' })
+})
+
+test('a tokens file that only the port for Patroni uses is looked after like that of the API', async () => {
+  const tokensFile = join(base, 'tokens')
+  await writeFile(tokensFile, `${newGrant('patroni', 'rows').line}\n`)
+  const started = await start({ api: 'off', consul: '127.0.0.1:0', tokensFile })
+  await writeFile(tokensFile, 'junk\n')
+  await until(() => findings(started).length > 0, 'it is a finding')
+  expect(findings(started).join()).toContain('tokens')
 })

@@ -241,3 +241,22 @@ test('one target of an SRV record that has no address does not lose the others',
   await jest.advanceTimersByTimeAsync(30_000)
   expect(problems).toEqual([expect.stringContaining('ENOTFOUND gone.example')])
 })
+
+test('a name service that hangs holds up no seed that is known without it', async () => {
+  const told: unknown[] = []
+  const list = new SeedLookup({
+    seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],
+    isSelf: (address) => address === '10.0.0.9:7946',
+    resolver: {
+      addresses: (host) =>
+        host === 'seed.example' ? new Promise(() => undefined) : Promise.resolve([host]),
+      services: () => Promise.resolve([]),
+    },
+    onAddresses: (addresses, rest) => told.push([addresses, rest]),
+    onProblem: () => undefined,
+  })
+  void list.start()
+  await jest.advanceTimersByTimeAsync(1000)
+  expect(told).toEqual([[['10.0.0.1:7946'], { self: true, unresolved: true }]])
+  list.stop()
+})

@@ -30,7 +30,8 @@ test('what was asked before the end is answered, and a stream of events does not
   const stream = await ask('/events', 'text/event-stream')
   stream.response?.flushHeaders()
   const [events] = await stream.answer
-  const page = await ask('/page', '*/*')
+  // Clients of the Model Context Protocol take either, and mostly get JSON.
+  const page = await ask('/page', 'application/json, text/event-stream')
 
   let isOver = false
   const over = last().then(() => (isOver = true))

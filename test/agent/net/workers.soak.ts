@@ -1,0 +1,11 @@
+import { expect, test } from '@jest/globals'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+
+test('workers of node:cluster that take any free port get ports of their own', async () => {
+  const script = new URL('workers.ts', import.meta.url).pathname
+  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', script])
+  const places = (JSON.parse(stdout) as string[]).flatMap((said) => said.split(' '))
+  expect(places).toEqual(Array(4).fill(expect.stringMatching(/^127\.0\.0\.1:\d+$/)))
+  expect(new Set(places).size).toBe(4)
+}, 120_000)
