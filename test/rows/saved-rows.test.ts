@@ -76,20 +76,21 @@ function snapshotsOf(stores: readonly Rotten[], released = false): Snapshots {
 /** The question of a released build. */
 const askedOf = (of: string): Uint8Array => addressedBytes({ of, body: new Uint8Array() })
 
-/** The keys of the saved rows in order, and the last line. */
+/** The keys of the saved rows in order, and the lines behind them. */
 async function saved(
   stores: readonly Rotten[],
   partial = false,
   snapshots = snapshotsOf(stores),
 ): Promise<[string, string]> {
   const sources = { snapshots, record: () => sealed, view: () => ({ cluster: 'blue' }) }
-  const answer = serveSnapshot(sources as unknown as ApiSources, partial)
+  const answer = serveSnapshot(sources as unknown as ApiSources, partial, true)
   let text = ''
   for await (const piece of answer.body as AsyncIterable<Uint8Array>)
     text += Buffer.from(piece).toString()
-  const lines = text.trim().split('\n')
-  const keys = lines.slice(1, -1).map((line) => (JSON.parse(line) as string[])[1])
-  return [keys.sort().join(''), lines.at(-1) ?? '']
+  const lines = text.trim().split('\n').slice(1)
+  const end = lines.findIndex((line) => line.startsWith('{'))
+  const keys = lines.slice(0, end).map((line) => (JSON.parse(line) as string[])[1])
+  return [keys.sort().join(''), lines.slice(end).join('\n')]
 }
 
 async function threeOf(names: string): Promise<[Rotten, Rotten, Rotten]> {
@@ -115,10 +116,10 @@ test('where too few can read a row, only --partial saves the others', async () =
   expect(end).toMatch(
     /"error":"a row of shop.* is damaged on n1, .* --partial saves the other rows"/,
   )
-  expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4,"short":["shop"]}'])
+  expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4}\n{"short":["shop"]}'])
   stores[1].bad = row('b').key
   expect((await saved(stores))[1]).toContain('error')
-  expect(await saved(stores, true)).toEqual(['acd', '{"rows":3,"short":["shop"]}'])
+  expect(await saved(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
 })
 
 test('a row that was deleted, as all know, is not saved from an earlier copy of a disk', async () => {
@@ -201,7 +202,7 @@ test('an agent that reads only deleted rows for minutes is not silent', async ()
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
   const snapshots = snapshotsOf(stores)
   const sources = { snapshots, record: () => sealed, view: () => ({ cluster: 'blue' }) }
-  const { body } = serveSnapshot(sources as unknown as ApiSources, false)
+  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
   let [text, heard, longest] = ['', 0, 0]
   for await (const piece of body as AsyncIterable<Uint8Array>) {
     text += Buffer.from(piece).toString()
