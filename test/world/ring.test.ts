@@ -46,11 +46,8 @@ describe('a join', () => {
       () => {
         const said = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
         for (const { host, status } of said) {
-          const knows =
-            host === fourth
-              ? status?.nodes.length !== 1
-              : ringOf(host).peers.some(({ hostId }) => hostId === fourth.hostId)
-          if (knows && status?.settled && !isIn(host)) early.add(host.name)
+          const knows = status?.nodes.length === 4
+          if (knows && status.settled && !isIn(host)) early.add(host.name)
         }
         return said.every(({ host, status }) => isIn(host) && status?.settled)
       },
@@ -411,4 +408,14 @@ test('an old disk is known for one even after all who had seen it started again'
   for (const each of hosts) world.start(each, world.seedsOf(each))
   world.run(12_000)
   expect(tales(world, 'ring.muted').map(({ by }) => by)).toEqual(['n3'])
+})
+
+test('no status is settled between the request for a leave and its end', () => {
+  const { world, hosts } = founded(4, { seed: 1 })
+  keyspace(world, hosts)
+  const n1 = nth(hosts, 0)
+  world.run(2000)
+  intend(world, n1, { kind: 'leave', hostId: nth(hosts, 3).hostId, force: false })
+  world.until(() => n1.node?.status(world.now).settled === true, 20_000, 4)
+  expect(membersIn(recordOf(n1))).toEqual(['n1', 'n2', 'n3'])
 })

@@ -15,7 +15,7 @@ import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../recor
 import { knownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { servicesOf, type ServiceInstance } from './service-facts.js'
-import { newcomers, ringWaits, type Waiting } from './waiting.js'
+import { newcomers, ringWaits, underWay, type Waiting } from './waiting.js'
 
 /** Where a node stands in the ring. */
 export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
@@ -71,8 +71,9 @@ export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView)
   const held = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => waitOf(view, member))
   if (ring !== undefined && held !== undefined) waitingFor.push(...ringWaits(view.self, ring, held))
-  // What was found so far says better why a newcomer waits.
+  // What was found so far says better why a newcomer, or a change, waits.
   if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...newcomers(view, ring))
+  if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...underWay(view.self, ring))
   return {
     cluster: view.cluster,
     clusterId: held === undefined ? null : (ring?.clusterId ?? null),

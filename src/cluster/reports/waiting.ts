@@ -1,6 +1,8 @@
 /** Which nodes a pending change waits for, and why, in words that an operator can act on. */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
+import { sayChange } from '../intent.js'
+import { describe } from '../plan/stages.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import { bannedIn, memberOf, nameIn } from '../record/record.js'
 import type { RingView } from './ring-view.js'
@@ -38,20 +40,31 @@ export function ringWaits(
 }
 
 /**
- * Agents that run and do not have their place in the ring yet. No change stands for a newcomer before it has asked, and
- * none holds between two stages; who took that for the end would take the next host's disk too early.
+ * Agents that run and do not have their place in the ring yet. No change stands for a newcomer before it has asked; who
+ * took that for the end would take the next host's disk too early.
  */
 export function newcomers({ self, members }: GossipView, ring: RingView): Waiting[] {
   const record = ring.current?.record
-  const present = ring.peers.filter(({ present }) => present)
-  if (record === undefined && present.every(({ epoch }) => epoch === 0)) return []
-  const agents = new Set([self, ...present.map(({ hostId }) => hostId)])
+  if (record === undefined && !ring.peers.some(({ present, epoch }) => present && epoch > 0))
+    return []
   const lacksPlace = (hostId: HostId): boolean => {
     if (record === undefined) return hostId === self
     const member = memberOf(record, hostId)
     return member ? member.state === 'joining' : bannedIn(record, hostId) === undefined
   }
   return members
-    .filter(({ hostId }) => agents.has(hostId) && lacksPlace(hostId))
+    .filter(({ hostId, liveness }) => liveness !== 'down' && lacksPlace(hostId))
     .map(({ name, hostId }) => ({ name, hostId, for: 'a place in the ring' }))
+}
+
+/** Changes that have not ended. Nothing holds one while the voters agree on it, or on its next stage. */
+export function underWay(self: HostId, { current, intents }: RingView): Waiting[] {
+  if (current === null) return []
+  const { record } = current
+  return [
+    ...record.moves.map((move) => describe(record, move)),
+    ...intents.map(({ wish }) => sayChange(wish, record)),
+  ].map((change) => {
+    return { name: nameIn(record, self), hostId: self, for: `waits for a vote on ${change}` }
+  })
 }
