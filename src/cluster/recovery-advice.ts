@@ -40,17 +40,26 @@ export function recoverySteps(
   const joining = members.filter(({ state }) => state === 'joining')
   const full = members.filter(({ state }) => state !== 'joining' && state !== 'lost')
   const replaced = full.filter((each) => heirOf(record, each) !== undefined)
+  const others = full.filter((each) => !replaced.includes(each))
+  // Beside another dead member, or without the voters, a removal may never end.
+  const areLeaving = lacking !== 'voters' && others.every((each) => isBeingRemoved(record, each))
   return [
     ...joining.flatMap((each) => backToJoining(record, each)),
     ...replaced.map((each): AdvisedStep => {
       return { do: 'wait', for: `${heirOf(record, each)} takes the place of ${each.name}` }
     }),
-    ...backToAll(
-      record,
-      full.filter((each) => !replaced.includes(each)),
-      lacking,
-    ),
+    ...(areLeaving ? others.map(removalOf) : backToAll(record, others, lacking)),
   ]
+}
+
+function isBeingRemoved({ moves }: RingRecord, { hostId }: RecordMember): boolean {
+  return moves.some(
+    ({ kind, nodes, stage }) => kind === 'remove' && stage !== 'back' && nodes.includes(hostId),
+  )
+}
+
+function removalOf({ name }: RecordMember): AdvisedStep {
+  return { do: 'wait', for: `${name} is being removed, \`murmur moves\` shows the progress` }
 }
 
 /** The same where the new agent is there already, and the ring asks before it lets go of the data of the old ones. */

@@ -56,3 +56,17 @@ test('nobody is asked to start a node again whose place another one is taking', 
   const both = recoverySteps(moving, [idOf('n3'), idOf('n4')])
   expect(both.slice(0, 2)).toMatchObject([{ do: 'wait' }, { do: 'start', nodes: ['n4'] }])
 })
+
+test('nobody is to replace or remove a node that is being removed', () => {
+  const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [idOf('n3')] }
+  const during = (changed: object, lost: string[], lacking?: Lacking): string => {
+    const moves = [{ ...move, ...changed } as never]
+    return deeds(recoverySteps({ ...record, moves }, lost.map(idOf), lacking))
+  }
+  expect(during({}, ['n3'])).toBe('wait')
+  expect(during({}, ['n3'], 'last copies')).toBe('wait')
+  // The removal may not end without more: then its node counts like any other.
+  expect(during({ stage: 'back' }, ['n3'])).toBe('start,reconnect,replace,remove')
+  expect(during({}, ['n3', 'n4'], 'majority')).toBe('start,reconnect,remove')
+  expect(during({}, ['n3'], 'voters')).toBe('start,reconnect,join,read')
+})
