@@ -103,3 +103,10 @@ test('who started anew is behind until it says otherwise, and by all rows that i
     { name: 'n3', rows: 12, more: true },
   ])
 })
+
+test('rows are counted for a member that has been down since before all others started', () => {
+  const view = viewOf({ name: 'n1', hints: [{ hostId: idOf('n3'), count: 40, more: 0 }] })
+  expect(repairStatus(view, record).behind).toEqual([
+    { name: 'n3', hostId: idOf('n3'), liveness: 'down', rows: 40, more: false },
+  ])
+})

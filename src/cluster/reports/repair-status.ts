@@ -41,9 +41,10 @@ export function repairStatus({ members }: GossipView, record: RingRecord): Repai
     .filter(({ hostId }) => memberOf(record, hostId) !== undefined)
     .map((member) => {
       const fact = factOf(member, REPAIR_FACT)
-      return { member, ...(fact === null ? { proofs: [], hints: [] } : readRepairFact(fact)) }
+      return fact === null ? { proofs: [], hints: [] } : readRepairFact(fact)
     })
   const hints = told.flatMap((each) => each.hints)
+  const met = new Map(members.map((member) => [member.hostId, member]))
   const labels = record.keyspaces.map(labelOf).sort()
   return {
     keyspaces: labels.flatMap((label) => {
@@ -55,10 +56,12 @@ export function repairStatus({ members }: GossipView, record: RingRecord): Repai
       const marks = own.reduce((sum, proof) => sum + proof.marks, 0)
       return [{ keyspace, provedTo: least.upTo, since: least.since, marks, waitsFor }]
     }),
-    behind: told.flatMap(({ member }) => {
-      const { name, hostId, liveness } = member
+    behind: record.members.flatMap(({ hostId, name: joinedAs }) => {
+      // Gossip does not know a member that went down before all others started.
+      const member = met.get(hostId)
+      const { name = joinedAs, liveness = 'down' } = member ?? {}
       const missed = hints.filter((each) => each.hostId === hostId)
-      if (missed.length === 0 && !isBehind(member, record)) return []
+      if (missed.length === 0 && !(member && isBehind(member, record))) return []
       const rows = missed.reduce((sum, { count }) => sum + count, 0)
       return [{ name, hostId, liveness, rows, more: missed.some(({ more }) => more > 0) }]
     }),
