@@ -138,3 +138,8 @@ test('a ring that can spare no node is told that a restart for the next mode cos
   const said = found('n1: accept 1:aaaa', 'n2: accept 1:aaaa')
   expect(said).toEqual(containing('in a ring that can spare no node, requests fail'))
 })
+
+test('the key after that with the last id has a low one, and is the newer', () => {
+  expect(found('n1: require 1:aaaa 255:bbbb')).toEqual(containing('Remove the key 255 from'))
+  expect(found('n1: require 255:bbbb 254:aaaa')).toEqual(containing('Remove the key 254 from'))
+})

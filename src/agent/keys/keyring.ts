@@ -4,6 +4,7 @@
  * may be written to a log.
  */
 import { hkdfSync, randomBytes } from 'node:crypto'
+import { LAST_KEY_ID } from '../../cluster/reports/encryption-fact.js'
 
 /** What agents do with their keys; in the order in which a running cluster goes through them. */
 export const MODES = ['off', 'accept', 'prefer', 'require'] as const
@@ -28,8 +29,6 @@ export interface Keyring {
 }
 
 export const KEY_BYTES = 32
-/** The highest id, which is one byte. */
-const IDS = 255
 /** Most keys of one keyring: a rotation needs two. */
 const MOST_KEYS = 16
 
@@ -64,7 +63,8 @@ export function readKeyring(text: string): Keyring {
 export function newKey(taken: readonly number[]): Key {
   if (taken.length >= MOST_KEYS) throw new TypeError(`it holds ${taken.length} keys already`)
   const next = Math.max(0, ...taken) + 1
-  if (next > IDS) throw new TypeError(`${IDS} is the last id; give the new key a free one by hand`)
+  if (next > LAST_KEY_ID)
+    throw new TypeError(`${LAST_KEY_ID} is the last id; give the new key a free one by hand`)
   return keyOf(next, randomBytes(KEY_BYTES))
 }
 
@@ -97,8 +97,8 @@ function keyIn(
   others: readonly Key[],
 ): Key | string {
   const number = /^\d{1,3}$/.test(id) ? Number(id) : 0
-  if (number < 1 || number > IDS || !/^[0-9a-f]{64}$/i.test(key) || more.length > 0)
-    return `is not ID KEY, a number from 1 to ${IDS} and 64 hexadecimal digits`
+  if (number < 1 || number > LAST_KEY_ID || !/^[0-9a-f]{64}$/i.test(key) || more.length > 0)
+    return `is not ID KEY, a number from 1 to ${LAST_KEY_ID} and 64 hexadecimal digits`
   const read = keyOf(number, Buffer.from(key, 'hex'))
   const same = others.find(({ id: other, bytes }) => other === number || bytes.equals(read.bytes))
   if (same !== undefined)

@@ -8,6 +8,9 @@ import type { FactView } from '../../gossip/view.js'
 
 export const ENCRYPTION_FACT = 'encryption'
 
+/** The id of a key takes one byte of a message. */
+export const LAST_KEY_ID = 255
+
 export interface EncryptionSaid {
   readonly mode: string
   /** `ID:MARK`, the sealing one first. */

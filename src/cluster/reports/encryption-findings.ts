@@ -6,7 +6,7 @@ import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { RecordMember } from '../record/record.js'
-import { encryptionIn, type EncryptionSaid } from './encryption-fact.js'
+import { encryptionIn, LAST_KEY_ID, type EncryptionSaid } from './encryption-fact.js'
 import type { Finding } from './finding.js'
 
 interface Node extends EncryptionSaid {
@@ -100,12 +100,18 @@ function waitingFor(away: readonly Node[], what: string): Pick<Finding, 'what'> 
 
 function rotation(here: readonly Node[], all: readonly Node[]): Finding[] {
   const keyed = here.filter(({ keys }) => keys.length > 0)
-  const held = [...new Set(keyed.flatMap(({ keys }) => keys))].sort((a, b) => idOf(b) - idOf(a))
-  const [newest, ...older] = held
+  const [newest, ...older] = newestFirst([...new Set(keyed.flatMap(({ keys }) => keys))])
   if (newest === undefined || older.length === 0) return []
   return (
     apartIn(keyed) ?? [{ code: 'key.rotation', grave: false, ...nextOf(newest, older, keyed, all) }]
   )
+}
+
+/** Each key has a higher id than the one before, and after the last id they begin again. */
+function newestFirst(keys: readonly string[]): string[] {
+  const isRound = keys.some((key) => idOf(key) === LAST_KEY_ID)
+  const rankOf = (id: number): number => (isRound && id < LAST_KEY_ID / 2 ? id + LAST_KEY_ID : id)
+  return keys.toSorted((a, b) => rankOf(idOf(b)) - rankOf(idOf(a)))
 }
 
 /** Nodes that do not hear each other. The keyring that suits most is the one to copy; of equals the one with more keys. */
