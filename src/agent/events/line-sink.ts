@@ -67,7 +67,9 @@ export class LineSink {
       if (this.waiting.length === 0) break
       await sleep(AGAIN)
     }
+    if (this.closed) return
     this.closed = true
+    this.waiting = []
     clearTimeout(this.timer)
     this.outlet.close()
   }

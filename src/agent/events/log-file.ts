@@ -3,7 +3,16 @@
  * first, as logrotate names them. Before each line it is looked where the file is: whoever moves it away, such as logrotate
  * itself, need not tell the agent.
  */
-import { closeSync, fstatSync, openSync, renameSync, statSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeSync,
+} from 'node:fs'
 import { errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
@@ -25,8 +34,11 @@ const DAY = 86_400_000
 const MONDAY = 3
 
 /** @throws {OperatorError} log.unwritable */
-export function fileOutlet({ path, size, days, keep }: LogFile): Outlet {
-  let fd = openFile(path)
+export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
+  let fd = openFile(given)
+  // A link stays as it is, be it one to another disk or /dev/stdout.
+  const isLink = lstatSync(given).isSymbolicLink() && fstatSync(fd).isFile()
+  const path = isLink ? realpathSync(given) : given
   const periodOf = (time: number): number => Math.floor((time / DAY + MONDAY) / days)
   /** The period in which a file was last put aside for its age. File systems have clocks of their own, which may lag. */
   let turnedIn: number | undefined

@@ -7,6 +7,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -134,4 +135,22 @@ test('the file lacks nothing where standard error took only a part', async () =>
 
 test('a file that cannot be written is refused with the next step', () => {
   expect(() => opened({ path: join(folder, 'none/log') })).toThrow(/cannot be written: ENOENT/)
+})
+
+test('of a link it is the file that is put aside, so the log stays where the link leads', () => {
+  symlinkSync(path, join(folder, 'link'))
+  const write = opened({ path: join(folder, 'link'), size: 5 })
+  for (const line of ['one', 'two']) write(line)
+  expect(files()).toEqual({ link: 'two', log: 'two', 'log.1': 'one' })
+})
+
+test('a log that is closed twice closes no other file', async () => {
+  const [out, err] = [new PassThrough(), new PassThrough()]
+  const file = { path, size: 0, days: 0, keep: 1 }
+  const log = openLog({ format: 'text', level: 'info', out, err, file })
+  await log.close()
+  // It gets the descriptor that the log had.
+  const write = opened({ path: join(folder, 'other') })
+  await log.close()
+  write('still open')
 })
