@@ -173,3 +173,16 @@ test('the others know where each copy answers HTTP', async () => {
   server.close()
   late.close()
 })
+
+test('the sender reads the words that `answer` threw, as far as an answer has room for them', async () => {
+  const [a] = (await openAll('ab', () => ({
+    answer: ({ length }) => {
+      if (length > 0) throw new Error('x'.repeat(2_000_000))
+      throw new Error('no order 17', { cause: new Error('no rows') })
+    },
+  }))) as [ProgramChannel]
+  const [short] = await a.sendAll(bytesOf(''))
+  expect(short?.error?.message).toBe('b could not answer: no order 17: no rows')
+  const [long] = await a.sendAll(bytesOf('x'))
+  expect(long?.error?.code).toBe('channel.failed')
+})

@@ -16,6 +16,7 @@ import {
   unknownStream,
   type Service,
 } from '../../base/rpc.js'
+import { errorText } from '../../base/thrown.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { Endpoint } from '../../cluster/reports/endpoints.js'
 import { NAME_MAX, type HostId } from '../../gossip/identity.js'
@@ -44,7 +45,7 @@ export interface ProgramNode extends Endpoint {
 export interface ChannelOptions {
   /**
    * Takes a message of another copy. Its answer is what this returns, as bytes or a promise of them; it may return nothing.
-   * Messages of one copy come in the order in which it sent them, and none waits for the answer to an earlier one.
+   * Messages of one copy come in the order in which it sent them. They wait for earlier answers only while 256 are missing.
    *
    * @param from the host id of the sender
    */
@@ -116,6 +117,9 @@ const WAIT: Millis = 15_000
 export const UNANSWERED_MAX: number = MESSAGE_MAX
 /** What a message takes beside its bytes, so that many small ones count too. */
 const OVERHEAD = 1024
+
+/** Most characters of what `answer` threw: a refusal that no frame holds would end the connection for all messages. */
+const FAILURE_MAX = 65_536
 
 const NOTHING = new Uint8Array()
 
@@ -307,6 +311,13 @@ export class Channels implements Service {
   }
 }
 
+/** What `answer` threw, for the sender: the words of the program, and then those of their cause. */
+function failureOf(error: unknown): Error {
+  const words = new Set([...(error instanceof Error ? [error.message] : []), errorText(error)])
+  words.delete('')
+  return new Error([...words].join(': ').slice(0, FAILURE_MAX))
+}
+
 function troubleOf(name: string, error: RpcError): ChannelError {
   const { trouble, code, message } = error
   switch (trouble) {
@@ -366,7 +377,12 @@ class OpenChannel implements ProgramChannel {
 
   /** Takes a message of another copy. */
   async answer(bytes: Uint8Array, from: HostId): Promise<Uint8Array> {
-    const answer: unknown = await this.options.answer?.(bytes, from)
+    let answer: unknown
+    try {
+      answer = await this.options.answer?.(bytes, from)
+    } catch (error) {
+      throw failureOf(error)
+    }
     if (answer === undefined) return NOTHING
     if (!(answer instanceof Uint8Array))
       throw new Error(`\`answer\` gave ${described(answer)} in place of bytes`)
