@@ -78,8 +78,6 @@ class SocketServer {
 
   add(adapter: AgentAdapter): void {
     this.adapters.set(adapter.namespace, adapter)
-    // Up to 4.8.1 socket.io does not call `init`, by which a later namespace would ask for the others.
-    for (const { hostId } of this.channel?.others ?? []) adapter.greet(hostId)
     this.channel ??= this.agent.channel(this.name, {
       answer: (bytes, from) => {
         const message = readJsonBytes(bytes)
@@ -145,6 +143,8 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
     this.namespace = namespace.name
     this.server = server
     server.add(this)
+    // Up to 4.8.1 socket.io does not call `init`, which asks for the others and begins the heartbeats.
+    this.publish({ type: MessageType.INITIAL_HEARTBEAT })
   }
 
   override close(): void {

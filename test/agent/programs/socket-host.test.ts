@@ -1,5 +1,5 @@
-/** Which copy an answer of socket.io goes to. */
-import { expect, test } from '@jest/globals'
+/** Which copy an answer of socket.io goes to, and how copies stay known to each other. */
+import { expect, jest, test } from '@jest/globals'
 import { MessageType } from 'socket.io-adapter'
 import type { Agent, ChannelOptions } from '../../../src/index.js'
 import { jsonBytes } from '../../../src/agent/programs/json-bytes.js'
@@ -27,4 +27,20 @@ test('an answer goes to the host id that its asker has now, which may have begun
   await until(() => sent.length > 0)
   expect(sent).toEqual(['b, anew'])
   await adapter.close()
+})
+
+test('a quiet namespace sends heartbeats, though socket.io up to 4.8.1 calls no `init`', async () => {
+  jest.useFakeTimers()
+  const sendAll = jest.fn(() => Promise.resolve([]))
+  const channel = { others: [], sendAll, close: () => undefined }
+  const agent = { hostId: 'a', channel: () => channel } as unknown as Agent
+  const namespace = { name: '/late', sockets: new Map(), server: { encoder: {} } }
+  const adapter = createAdapter(agent)(namespace)
+  sendAll.mockClear()
+  // After 10 s the others would leave its sockets out of their answers.
+  jest.advanceTimersByTime(9000)
+  const heartbeats = sendAll.mock.calls.length
+  await adapter.close()
+  jest.useRealTimers()
+  expect(heartbeats).toBeGreaterThan(0)
 })
