@@ -59,6 +59,8 @@ export interface SeedOptions {
    * stood for the address, other than `localhost`, which each host has.
    */
   readonly isSelf: (address: Address, isNamed: boolean) => boolean
+  /** Whether the sockets of this agent can send to an address: those of IPv4 never reach IPv6. */
+  readonly sendsTo: (address: Address) => boolean
   readonly resolver: Resolver
   readonly onAddresses: (addresses: readonly Address[], rest: Rest) => void
   readonly onProblem: (seed: string, problem: string) => void
@@ -133,7 +135,9 @@ export class SeedLookup {
 
   private async resolve(seed: string): Promise<SeedState> {
     try {
-      const addresses = await resolvedSeed(seed, this.options.resolver)
+      const all = await resolvedSeed(seed, this.options.resolver)
+      // Many names have addresses of both families. One that has none within reach keeps them, and the doctor names it.
+      const addresses = all.some(this.options.sendsTo) ? all.filter(this.options.sendsTo) : all
       const isNamed = !isNumeric(seed) && !seed.startsWith('localhost:')
       const others = addresses.filter((address) => !this.options.isSelf(address, isNamed))
       return {

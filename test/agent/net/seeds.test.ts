@@ -12,7 +12,7 @@ import { Wires } from '../../../src/agent/net/wires.js'
 
 type Names = Record<string, readonly string[] | undefined>
 
-function scene(seeds: readonly string[], names: Names) {
+function scene(seeds: readonly string[], names: Names, sendsTo = (_: string) => true) {
   const told: (readonly string[])[] = []
   const rests: unknown[] = []
   const problems: string[] = []
@@ -31,6 +31,7 @@ function scene(seeds: readonly string[], names: Names) {
   const list = new SeedLookup({
     seeds,
     isSelf: (address) => address === '10.0.0.9:7946',
+    sendsTo,
     resolver,
     onAddresses: (addresses, rest) => {
       told.push(addresses)
@@ -54,6 +55,19 @@ test('numeric seeds are handed on as they are, in one spelling, and not asked ag
   await list.start()
   expect(told).toEqual([['10.0.0.1:7946', '[::1]:7946']])
   expect(jest.getTimerCount()).toBe(0)
+})
+
+test('an agent of IPv4 takes addresses of IPv6 only from a name that has no others', async () => {
+  const names: Names = {
+    both: ['2001:db8::1', '10.0.0.1'],
+    own: ['2001:db8::9', '10.0.0.9'],
+    six: ['2001:db8::2'],
+  }
+  const isFour = (address: string): boolean => !address.startsWith('[')
+  const { list, told } = scene(['both:7946', 'own:7946', 'six:7946'], names, isFour)
+  await list.start()
+  list.stop()
+  expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::2]:7946']])
 })
 
 test('a name stands for all its addresses but our own, and is asked again', async () => {
