@@ -261,6 +261,14 @@ describe('a finding that something waits', () => {
   })
 })
 
+test('a command line names a node by its host id where another one has its name', () => {
+  const old = { hostId: 'f00', name: 'n3', isNamesake: true }
+  const input = { values: { by: 'n9' }, isRisked: false }
+  const all = [drafts.decommission(old), drafts.remove([old]), drafts.replace(old, [])]
+  for (const draft of [...all, drafts.forget(old)])
+    expect(draft.request(input).command.split(' ')[2]).toBe('f00')
+})
+
 describe('a change sends what its command line sends', () => {
   const n3 = { hostId: 'n3', name: 'n3' }
   const filled = (draft: drafts.Draft, values: Record<string, string>, isRisked = false) =>

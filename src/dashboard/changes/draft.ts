@@ -67,7 +67,8 @@ export function lineWith(command: string, ...texts: readonly string[]): string {
 }
 
 /** The agent is given the host id, because two nodes may share a name. */
-export function decommission({ hostId, name }: Named): Draft {
+export function decommission(node: Named): Draft {
+  const { hostId, name } = node
   return {
     title: `Decommission ${name}`,
     risk: 'Even if copies or racks become too few',
@@ -75,7 +76,7 @@ export function decommission({ hostId, name }: Named): Draft {
     request: ({ isRisked: force }) =>
       changing(
         { kind: 'leave', node: hostId, force },
-        lineOf('decommission', name, force ? '--force' : ''),
+        lineOf('decommission', called(node), force ? '--force' : ''),
       ),
   }
 }
@@ -83,6 +84,13 @@ export function decommission({ hostId, name }: Named): Draft {
 interface Named {
   readonly hostId: string
   readonly name: string
+  /** Whether another node has the same name, such as the one that it was before it lost its disk. */
+  readonly isNamesake?: boolean
+}
+
+/** A node as a command names it. */
+function called({ hostId, name, isNamesake }: Named): string {
+  return isNamesake === true ? hostId : name
 }
 
 /** Never accepts the loss of rows: that takes `murmur remove --accept-data-loss`. */
@@ -95,13 +103,14 @@ export function remove(nodes: readonly Named[]): Draft {
     request: () =>
       changing(
         { kind: 'remove', nodes: nodes.map(({ hostId }) => hostId), acceptDataLoss: false },
-        lineOf('remove', ...names),
+        lineOf('remove', ...nodes.map(called)),
       ),
   }
 }
 
 /** @param others the names of nodes that can take its place: they are up, and no members yet */
-export function replace({ hostId, name }: Named, others: readonly string[]): Draft {
+export function replace(node: Named, others: readonly string[]): Draft {
+  const { hostId, name } = node
   const by = { name: 'by', label: 'By', value: others[0] ?? '', among: others }
   return {
     title: `Replace ${name}`,
@@ -112,13 +121,14 @@ export function replace({ hostId, name }: Named, others: readonly string[]): Dra
     request: ({ values: { by = '' }, isRisked: acceptDataLoss }) =>
       changing(
         { kind: 'replace', node: hostId, by, acceptDataLoss },
-        lineOf('replace', name, '--by', by, acceptDataLoss ? '--accept-data-loss' : ''),
+        lineOf('replace', called(node), '--by', by, acceptDataLoss ? '--accept-data-loss' : ''),
       ),
   }
 }
 
-export function forget({ hostId, name }: Named): Draft {
-  return plain(`Forget ${name}`, { kind: 'forget', node: hostId }, ['forget', name], false)
+export function forget(node: Named): Draft {
+  const { hostId, name } = node
+  return plain(`Forget ${name}`, { kind: 'forget', node: hostId }, ['forget', called(node)], false)
 }
 
 export const found: Draft = {
@@ -148,11 +158,11 @@ export function keyspace(kind: 'create' | 'alter', name: string, replication: st
     fields: kind === 'create' ? [{ name: 'name', label: 'Name', value: name }, copies] : [copies],
     previewed: true,
     request: ({ values }) => {
-      const called = values['name'] ?? name
+      const named = values['name'] ?? name
       const wanted = values['replication'] ?? ''
       return changing(
-        { kind, keyspace: called, replication: copiesIn(wanted) },
-        lineOf('keyspace', kind, called, '--replication', wanted),
+        { kind, keyspace: named, replication: copiesIn(wanted) },
+        lineOf('keyspace', kind, named, '--replication', wanted),
       )
     },
   }

@@ -63,8 +63,10 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
 }
 
 /** The changes that make sense for a node in its present state. Only the agent of this page can be stopped. */
-function changesOf(node: NodeOfView, { status, self, cluster, doctor }: View): Draft[] {
-  const { hostId, name, liveness, state } = node
+function changesOf(shown: NodeOfView, { status, self, cluster, doctor }: View): Draft[] {
+  const { hostId, name, liveness, state } = shown
+  const alike = status.nodes.filter((each) => each.name === name && each.state !== 'left')
+  const node = { hostId, name, isNamesake: alike.length > 1 }
   const stops = hostId === self.hostId ? [stop('drain', name), stop('leave', name)] : []
   if (state === 'left' || state === 'leaving') return stops
   const isMember = cluster.epoch !== null && state !== 'joining'
