@@ -38,7 +38,7 @@ describe('a join', () => {
   test.each([1, 3])('is waited for by the status of all who know of it (seed %i)', (seed) => {
     const { world, hosts } = founded(3, { seed })
     keyspace(world, hosts)
-    const fourth = joiner(world, 'n4')
+    joiner(world, 'n4')
     const early = new Set<string>()
     const isIn = (host: VirtualHost): boolean =>
       epochOf(host) > 0 && membersIn(recordOf(host)).includes('n4')
