@@ -2,6 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
+import type { Chain } from '../../src/cluster/changes/chain.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { tagOf } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -179,4 +180,15 @@ test('a newcomer that was cut off before it had the record is answered when it a
   expect([epochOf(newcomer), newcomer.node?.table.present]).toEqual([0, 1])
   heal(world)
   expect(world.until(() => whole(world) && epochOf(newcomer) > 1, 30_000)).toBeDefined()
+})
+
+// A node that is woken at a deadline which does not pass would turn without end, so its part is asked here.
+test('a ring that fell silent is forgotten at the very deadline, however its time rounds', () => {
+  const { hosts } = founded(1, { seed: 1 })
+  const { learner } = Reflect.get(known(nth(hosts, 0).node, 'it runs'), 'chain') as Chain
+  for (const heard of [35_254.485, 40_000.1, 50_000.3]) {
+    learner.meet('f00', '10.50.0.1:7946', heard)
+    learner.forget(heard + 100_000)
+    expect(learner.foreigners).toEqual([])
+  }
 })

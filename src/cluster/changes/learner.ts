@@ -186,7 +186,8 @@ export class Learner {
   /** A ring that has fallen silent has ended, or is out of reach. */
   forget(now: Millis): void {
     for (const [id, { heard }] of this.foreign)
-      if (now - heard >= FOREIGNER_SILENT) this.foreign.delete(id)
+      // The same sum as in `wakeAt`: a difference may round below the span, and the deadline would never pass.
+      if (now >= heard + FOREIGNER_SILENT) this.foreign.delete(id)
   }
 
   heard(epoch: number, by: HostId, now: Millis): void {
