@@ -326,3 +326,16 @@ test('the ring forgets those whom gossip has forgotten', () => {
   }
   expect(ringOf(nth(hosts, 0)).peers.length).toBeLessThanOrEqual(8)
 })
+
+test('one that begins anew asks the members that it knew, however many of its seeds are gone', () => {
+  const { world, hosts } = founded(3, { seed: 7, make })
+  const paused = nth(hosts, 2)
+  // Each earlier life has added the members of its time.
+  const addresses = Array.from({ length: 64 }, (_, i) => `10.9.0.${i}:7946`)
+  world.tell(paused, { kind: 'seeds', addresses })
+  world.run(12_000)
+  world.stall(paused, 20_000)
+  world.until(() => tales(world, 'self.reborn').length > 0, 40_000)
+  const asked = paused.node?.seeds().map(({ address }) => address)
+  expect(asked).toEqual(expect.arrayContaining([addresses[0], nth(hosts, 0).address]))
+})
