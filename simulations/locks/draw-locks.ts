@@ -74,6 +74,9 @@ const ENDS_AT = 7
 /** In one seed of so many an agent is started again in the midst of its first ballot. */
 const CUT_SHORT_EVERY = 32
 const CUT_SHORT_AT = 27
+/** In one seed of so many the answers of a voter come so late that those who wait take a living holder for silent. */
+const BELATED_EVERY = 64
+const BELATED_AT = 43
 /** What befalls only agents with a disk: the others never start again as what they were. */
 const OF_DISKS: readonly LockAct['kind'][] = ['restart', 'hand over', 'disk', 'writes']
 const NO_TEXTS: TextLoad = { writers: 0, pause: 0 }
@@ -109,6 +112,7 @@ export function drawLocks(seed: number): LockScenario {
   if (seed % CROWD_EVERY === TEXTS_AT) return crowded(drawn)
   if (seed % ENDS_EVERY === ENDS_AT) return ending(random.fork('end'), drawn)
   if (seed % CUT_SHORT_EVERY === CUT_SHORT_AT) return cutShort(random.fork('cut short'), drawn)
+  if (seed % BELATED_EVERY === BELATED_AT) return belated(random.fork('belated'), drawn)
   const turns = random.fork('turns')
   return theme === LEASES && count > 3 && turns.int(2) === 0 ? inTurns(turns, drawn) : drawn
 }
@@ -171,6 +175,33 @@ function inTurns(random: Random, drawn: LockScenario): LockScenario {
   const load = { callers: 1, names: 1, once: 0, hold: 10 * TTL, pause: 20, hasty: 0 }
   const link = { ...drawn.link, loss: 0, lateMax: 100 }
   return { ...drawn, voters: 3, load, link, clocks: [], steps, trouble }
+}
+
+/**
+ * As `inTurns`, but every other turn is that of one voter, whose answers reach those who wait a turn late. They believe that
+ * a majority has not heard the holder, and have one voter after the other close its session.
+ */
+function belated(random: Random, drawn: LockScenario): LockScenario {
+  const voters = ['n1', 'n2', 'n3']
+  const turn = random.between(2.5, 3.5) * TTL
+  const pause = TTL / 2
+  const cuts = ['n1', 'n2', 'n1', 'n3'].map((voter, place): LockStep => {
+    const act = { kind: 'cut', from: ['n4'], to: [voter], span: turn - pause } as const
+    return { at: TTL + place * turn, act }
+  })
+  const trouble = TTL + cuts.length * turn
+  const steps: LockStep[] = [
+    // Only n4 can take the lock at first.
+    { at: 0, act: { kind: 'cut', from: voters, to: voters, span: pause } },
+    {
+      at: TTL,
+      act: { kind: 'lag', from: ['n1'], to: ['n2', 'n3'], by: turn, span: trouble - TTL },
+    },
+    ...cuts,
+  ]
+  const load = { callers: 1, names: 1, once: 0, hold: 20 * TTL, pause: 20, hasty: 0 }
+  const link = { ...drawn.link, loss: 0, lateMax: 100 }
+  return { ...drawn, agents: [...voters, 'n4'], voters: 3, load, link, clocks: [], steps, trouble }
 }
 
 function drawLoad(random: Random, { hold, pause }: Theme): LockScenario['load'] {

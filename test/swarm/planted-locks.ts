@@ -7,7 +7,7 @@ import type { Planted } from './planted.js'
 export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a voter says that it has closed a session, and answers its renewals later',
-    seed: 366,
+    seed: 107,
     file: 'cluster/locks/voter.ts',
     right: `    this.refuse(session, to, now)`,
     wrong: `    this.outbox.say(to, { kind: 'silence', session, close, left: 0 })`,
@@ -246,7 +246,6 @@ export const plantedInLocks: readonly Planted[] = [
   },
   {
     bug: 'a text is read that a restart may undo',
-    seed: 244,
     file: 'cluster/locks/voter.ts',
     right: `const stored = !this.unstored.has(name)`,
     wrong: `const stored = true`,
@@ -275,7 +274,6 @@ export const plantedInLocks: readonly Planted[] = [
   },
   {
     bug: 'whoever begins to wait for a text is told an earlier change, which this agent hears of late',
-    seed: 3268,
     file: 'cluster/locks/texts.ts',
     right: `if (reading.beganAt <= writing.proposedAt) this.answer`,
     wrong: `if (reading.beganAt <= now) this.answer`,
