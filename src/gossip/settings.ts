@@ -393,8 +393,8 @@ export const gossipSettings = {
     min: 1,
     max: 1000000,
     why:
-      'Most members that are remembered, including those that left. Further nodes are refused; ' +
-      'no member is dropped for them.',
+      'Most members that are remembered, including those that left. Further nodes are refused, ' +
+      'unless another member has taken them in; no member is dropped for them.',
   },
   factQuota: {
     kind: 'number',

@@ -52,6 +52,17 @@ describe('a seed', () => {
     expect(seeds.views()).toMatchObject([{ state: 'joined' }])
   })
 
+  test('is foreign for as long as the other cluster answers there, though some answers are lost', () => {
+    const { seeds } = seedsOf(A)
+    for (let tries = 0; tries < 100; tries++) {
+      if (tries % 4 === 0) seeds.foreign(A)
+      seeds.silent(A)
+      expect(seeds.views()).toMatchObject([{ state: 'foreign' }])
+    }
+    for (let tries = 0; tries < 10; tries++) seeds.silent(A)
+    expect(seeds.views()).toMatchObject([{ state: 'trying' }])
+  })
+
   test('that nobody named is not made one by an answer or a silence', () => {
     const { seeds, outbox } = seedsOf()
     seeds.answered(A, node(1))

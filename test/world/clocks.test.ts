@@ -5,6 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { known } from '../../src/base/assert.js'
+import { FRESH } from '../../src/gossip/table/clocks.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { formed, memberOf, nth, seenBy, tales, viewOf, whole } from './story.js'
@@ -173,4 +174,16 @@ test('the clock of one that was removed is not named, though it calls once more'
   restart(world, removed, -YEAR)
   world.run(10_000)
   expect(hosts.slice(0, 3).flatMap((host) => named(world, host))).toEqual([])
+})
+
+test('a node that two wrong clocks outvoted goes by its own again once both have left (seed 1)', () => {
+  const { world, hosts } = formed(3, { seed: 1 })
+  const right = nth(hosts, 0)
+  for (const wrong of hosts.slice(1)) world.setClock(wrong, 3_600_000)
+  world.run(10_000)
+  expect(viewOf(world, right).clocks).toMatchObject([{ name: right.name }])
+  for (const wrong of hosts.slice(1)) world.tell(wrong, { kind: 'leave' })
+  world.run(FRESH + 5000)
+  expect(viewOf(world, right).clocks).toEqual([])
+  expect(tales(world, 'clock.agrees').at(-1)).toMatchObject({ by: right.name })
 })

@@ -244,3 +244,20 @@ test('a place in the table that became free serves another host (seed 8)', () =>
   expect(tales(world, 'member.suspect')).toEqual([])
   expect(viewOf(world, next).members).toHaveLength(4)
 })
+
+test('two newcomers take the last place at different members, and it is dropped all the same (seed 1)', () => {
+  const { world, hosts } = formed(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
+  for (const leaver of hosts.slice(3)) world.tell(leaver, { kind: 'leave' })
+  world.run(2000)
+  const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
+  world.start(world.add('a'), [first.address])
+  world.start(world.add('b'), [second.address])
+  world.run(5000)
+  const late = world.add('late')
+  world.start(late, [first.address])
+  world.run(2000)
+  expect(seenBy(world, [first], late)).toEqual(['unknown'])
+  world.run(2 * FLOOR)
+  expect(viewOf(world, first).members.filter(({ gone }) => gone !== null)).toEqual([])
+  expect(whole(world)).toBe(true)
+})

@@ -14,6 +14,7 @@ import type { WallTime } from '../table/wall-time.js'
 import type { Identity, Incarnation } from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
 import { NO_ROW, SELF, type KnownMember, type Members, type RowNumber } from '../table/members.js'
+import type { Missing } from '../table/missing.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isGone, type MemberState } from '../precedence.js'
 import { PHI_PROVED } from '../probes/phi.js'
@@ -27,6 +28,7 @@ export interface RosterParts {
   readonly rumors: Rumors
   readonly outbox: Outbox
   readonly store: MemberStore
+  readonly missing: Pick<Missing, 'has'>
   readonly evidence: EvidenceLog
   readonly rotation: Rotation
   readonly edges: Edges
@@ -228,16 +230,20 @@ export class Roster {
 
   private rowFor(member: KnownMember, now: Millis): RowNumber {
     const held = this.members.rowOf(member.identity)
-    if (held === NO_ROW) return this.hasRoom(member.state) ? this.members.add(member, now) : NO_ROW
+    if (held === NO_ROW) return this.hasRoom(member) ? this.members.add(member, now) : NO_ROW
     this.members.renew(held, member, now)
     return held
   }
 
-  /** Bans are for ever, so they take no place from others: in time there would be none left for newcomers. */
-  private hasRoom(state: MemberState): boolean {
+  /**
+   * Bans are for ever, so they take no place from others: in time there would be none left for newcomers. A member that
+   * others have taken in gets a place beyond the last: while it is missing, no tombstone is dropped to make one.
+   */
+  private hasRoom({ identity, state }: KnownMember): boolean {
     const { members, membersMax } = this
+    const places = this.parts.missing.has(identity.hostId) ? 2 * membersMax : membersMax
     const bans = members.count('removed') + members.count('replaced')
-    return isBanned(state) ? bans < BANS_MAX : members.size - bans < membersMax
+    return isBanned(state) ? bans < BANS_MAX : members.size - bans < places
   }
 
   private joined(row: RowNumber, now: Millis): void {

@@ -18,6 +18,9 @@ const LEAD_TRIES = 100
 /** A silent seed is told of at the first failure and at every so many later ones. */
 const SAY_EVERY = 20
 
+/** A seed counts as one of another cluster for so many tries after its last such answer: some may be lost. */
+const FOREIGN_TRIES = 8
+
 interface Seed {
   readonly address: Address
   /** From an old view, not from the configuration. */
@@ -27,7 +30,8 @@ interface Seed {
   tries: number
   /** The instance that answered there, or 0. */
   tag: Tag
-  foreign: boolean
+  /** It counts as one of another cluster while `tries` is below this. */
+  foreignUntil: number
 }
 
 export class Seeds {
@@ -81,7 +85,7 @@ export class Seeds {
     const seed = this.find(address)
     if (seed === undefined) return
     seed.tries = 0
-    seed.foreign = false
+    seed.foreignUntil = 0
     if (seed.tag === member.tag) return
     seed.tag = member.tag
     this.outbox.event({ kind: 'seed.joined', address, member })
@@ -102,14 +106,14 @@ export class Seeds {
 
   foreign(address: Address): void {
     const seed = this.find(address)
-    if (seed !== undefined) seed.foreign = true
+    if (seed !== undefined) seed.foreignUntil = seed.tries + FOREIGN_TRIES
   }
 
   views(): SeedView[] {
     const shown = this.seeds.filter((seed) => !this.isQuiet(seed))
     return shown.map((seed) => ({
       address: seed.address,
-      state: this.isJoined(seed) ? 'joined' : seed.foreign ? 'foreign' : 'trying',
+      state: this.isJoined(seed) ? 'joined' : seed.tries < seed.foreignUntil ? 'foreign' : 'trying',
       tries: seed.tries,
     }))
   }
@@ -139,5 +143,5 @@ export class Seeds {
 }
 
 function fresh(address: Address): Seed {
-  return { address, lead: false, hadLeft: false, tries: 0, tag: 0, foreign: false }
+  return { address, lead: false, hadLeft: false, tries: 0, tag: 0, foreignUntil: 0 }
 }

@@ -133,6 +133,14 @@ export class Clocks {
     if (this.clocks.get(hostId)?.differs === true) this.clocks.delete(hostId)
   }
 
+  /**
+   * The cluster has no other member any more, so no clock is heard by which those of before would lose their votes. A node
+   * that is only cut off keeps the time that it had from them.
+   */
+  alone(self: Identity): void {
+    if (!this.allAgree) this.compare(self)
+  }
+
   /** The own clock was set. */
   set(wall: number, self: Identity): void {
     const step = wall - this.shown

@@ -83,7 +83,7 @@ export class Members {
   /** Kept for a checker only; bounded: it takes them after each step. */
   private changes: TableChange[] | null = null
 
-  /** Bounded by `membersMax`, and the bans. */
+  /** Bounded by twice `membersMax`, and the bans. */
   private readonly rows = new Rows()
   private readonly byTag = new TagIndex(this.rows, 'tag')
   private readonly byHost = new TagIndex(this.rows, 'hostTag')
