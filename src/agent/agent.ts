@@ -121,7 +121,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
   const warn = (text: string): void => log.say('warn', text)
   // Undone last first when a later step fails; one entry a step.
   const undo: (() => Promise<void> | void)[] = []
-  /** Whether the data directory stays though it is new, and the start fails. */
+  /** Whether the data directory and the key stay though they are new, and the start fails. */
   let isNeeded = false
   try {
     const way = hasWayIn(asked) ? await wayInOf(asked) : undefined
@@ -150,8 +150,13 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
       !way && hasNeighbours(placed) ? await meetNeighbours(placed.cluster, address) : undefined
     undo.push(() => neighbours?.leave())
     const given = neighbours ? among(neighbours, held) : held
-    const configuration = way ? await keepKey({ ...way, configuration: given }, opened) : given
-    checkKeys(configuration, opened)
+    const made = (file: string): void => {
+      undo.push(() => (isNeeded ? undefined : rm(file, { force: true })))
+    }
+    const configuration = way
+      ? await keepKey({ ...way, configuration: given }, opened, { warn, made })
+      : given
+    checkKeys(configuration, opened, warn)
     checkRingPlace(configuration, address, opened)
     const useless = uselessReplace(configuration, opened)
     if (useless !== undefined)

@@ -41,7 +41,7 @@ export async function checkFounder(
   shield: Shield | undefined,
   warn: (text: string, steps: readonly AdvisedStep[]) => void,
 ): Promise<void> {
-  const { cluster, dataDir, bind, replace } = configuration
+  const { cluster, bind, replace } = configuration
   const join = comeBack(configuration)
   if (replace !== '')
     throw new OperatorError(
@@ -51,7 +51,7 @@ export async function checkFounder(
     )
   // Nobody knows an agent by a port that it was just given.
   const isKnown = hostAndPort(bind)[1] !== 0
-  const formers = (await formersBeside(dataDir)).filter(isAt(cluster, address))
+  const formers = (await formersBeside(configuration)).filter(isAt(cluster, address))
   const [member, called] = await Promise.all([
     answering(formers),
     isKnown ? caller(wires, new ClusterIdentity(cluster), shield) : undefined,
@@ -169,14 +169,16 @@ function isAt(cluster: string, address: Address): (former: Former) => boolean {
   return ({ witness }) => witness.cluster === cluster && witness.address === address
 }
 
-async function formersBeside(dataDir: string): Promise<readonly Former[]> {
-  const parent = dirname(resolve(dataDir))
+/** What an agent that keeps nothing finds in its own directory is of a former node too. */
+async function formersBeside({ dataDir, ephemeral }: Configuration): Promise<readonly Former[]> {
+  const own = resolve(dataDir)
+  const parent = dirname(own)
   const folders = (await readdir(parent).catch(() => [])).slice(0, FOLDERS)
+  const paths = folders
+    .map((name) => join(parent, name))
+    .filter((path) => ephemeral || path !== own)
   const found = await Promise.all(
-    folders.map(async (name) => {
-      const path = join(parent, name)
-      return { path, witness: await readWitness(path) }
-    }),
+    paths.map(async (path) => ({ path, witness: await readWitness(path) })),
   )
   return found.flatMap(({ path, witness }) => (witness === undefined ? [] : [{ path, witness }]))
 }
@@ -186,7 +188,7 @@ export async function memberBeside(
   configuration: Configuration,
   address: Address,
 ): Promise<Member | undefined> {
-  const formers = await formersBeside(configuration.dataDir)
+  const formers = await formersBeside(configuration)
   const isOwn = async (each: Former): Promise<boolean> =>
     isAt(configuration.cluster, address)(each) ||
     (isUnplaced(configuration) &&

@@ -33,6 +33,13 @@ export interface WayIn {
   readonly code: JoinCode | undefined
 }
 
+/** The start of an agent, which is told what became of its keys. */
+interface Start {
+  readonly warn: (text: string) => void
+  /** The keyring was made for this start: if that fails, a later one without `new` would encrypt with a key of nobody. */
+  readonly made: (file: string) => void
+}
+
 /** Whether `new`, `join` or the keyring of an earlier start says how the agent comes to its cluster. */
 export function hasWayIn({ new: isFirst, join: code, keyring, dataDir }: Configuration): boolean {
   return isFirst || code !== '' || (keyring === '' && existsSync(ownKeyring(dataDir)))
@@ -81,7 +88,8 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
  */
 export async function keepKey(
   { configuration, code }: WayIn,
-  { restoredRing }: Pick<Opened, 'restoredRing'>,
+  { restoredRing, witness }: Pick<Opened, 'restoredRing' | 'witness'>,
+  { warn, made }: Start,
 ): Promise<Configuration> {
   const { keyring: file, new: isFirst } = configuration
   const { record } = restoredRing
@@ -90,30 +98,47 @@ export async function keepKey(
   if (configuration.ephemeral && file === ownKeyring(configuration.dataDir))
     await mkdir(configuration.dataDir, { recursive: true, mode: PRIVATE_DIRECTORY })
   if (code !== undefined) {
-    await keepKeyOf(code, configuration, record && clusterIdOf(record.record, record.digest))
+    await keepKeyOf(code, configuration, record && clusterIdOf(record.record, record.digest), warn)
     return configuration
   }
   if (!isFirst || (await heldIn(file)) !== undefined) return configuration
-  // The other members of a ring without keys would not understand this agent any more.
-  if (isMember) return Object.freeze({ ...configuration, keyring: '' })
+  const wasOwn = file === ownKeyring(configuration.dataDir) && witness?.ownKeys === true
+  const isLostAlone = wasOwn && witness.others?.length === 0
+  // The other members of the ring would not understand this agent any more.
+  if (isMember && !isLostAlone) {
+    // `checkKeys` tells of keys that were in the data directory.
+    if (!wasOwn && configuration.encryption !== 'off') warn(unencrypted(file))
+    return Object.freeze({ ...configuration, keyring: '' })
+  }
   await writeKeyring(file, { keys: [newKey([])], mode: undefined })
+  made(file)
+  if (isLostAlone)
+    warn(
+      `There is no keyring ${file} any more: this agent has made a new key, and earlier codes have ended.`,
+    )
   return configuration
 }
 
+function unencrypted(file: string): string {
+  return `There is no keyring ${file}, so this agent does not encrypt. If its cluster has keys, put the keyring there, and start it again.`
+}
+
 /**
- * A member without its keys would hear nobody, and take all others for dead.
+ * A member without its keys would hear nobody, and take all others for dead. One without others goes on, open to all.
  *
  * @throws {OperatorError} keyring.missing
  */
 export function checkKeys(
   { keyring, encryption, dataDir }: Configuration,
   { witness }: Pick<Opened, 'witness'>,
+  warn: Start['warn'],
 ): void {
-  const hadOthers = witness?.ownKeys === true && witness.others?.length !== 0
-  if (!hadOthers || keyring !== '' || encryption === 'off') return
+  if (witness?.ownKeys !== true || keyring !== '' || encryption === 'off') return
+  const file = ownKeyring(dataDir)
+  if (witness.others?.length === 0) return existsSync(file) ? undefined : warn(unencrypted(file))
   throw new OperatorError(
     'keyring.missing',
-    `There is no keyring ${ownKeyring(dataDir)}, and the other members do not hear this node without it.`,
+    `There is no keyring ${file}, and the other members do not hear this node without it.`,
     'Start this agent with --join CODE, which has the key: `murmur cluster code` shows the CODE on another host.',
   )
 }
@@ -123,12 +148,20 @@ async function keepKeyOf(
   { key, ring }: JoinCode,
   { keyring: file, dataDir }: Configuration,
   own: string | null,
+  warn: Start['warn'],
 ): Promise<void> {
   const held = await heldIn(file)
   const same = held?.keys.find(({ id }) => id === key.id)
   if (same?.bytes.equals(key.bytes)) return
   // The cluster has exchanged its key since the code was made. The keyring stays, so the code cannot lead elsewhere.
-  if (same === undefined && held?.keys.some(({ id }) => id > key.id)) return
+  if (same === undefined && held?.keys.some(({ id }) => id > key.id)) {
+    // Without a ring nothing shows whose key that is.
+    if (own === null)
+      warn(
+        `The keyring ${file} has a later key than the code, and stays as it is. If it is that of another cluster, delete it, and start this agent again.`,
+      )
+    return
+  }
   // Two clusters count their keys alike, so another id does not make a key a later one of the same cluster.
   const isOther = ring !== undefined && own?.startsWith(ring) === false
   // A member that has lost its keyring gets the key again by a code of its own ring.

@@ -9,6 +9,7 @@ import {
   configurationOf,
   loadConfiguration,
 } from '../../../src/agent/configuration/configuration.js'
+import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import { inviting, joinCodeText, readJoinCode } from '../../../src/agent/keys/join-code.js'
 import { keyLine, newKey, readKeyring } from '../../../src/agent/keys/keyring.js'
 import { wayInOf } from '../../../src/agent/joining/way-in.js'
@@ -21,11 +22,20 @@ const [HOME, CWD] = [process.env['HOME'], process.cwd()]
 let base = ''
 /** Those started and perhaps not stopped. */
 let agents: Agent[] = []
+/** The warnings of all that were started. */
+let warnings: string[] = []
+const log: Log = {
+  ...silentLog,
+  say: (level, text) => {
+    if (level === 'warn') warnings.push(text)
+  },
+}
 
 beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), 'murmur-way-in-'))
   process.env['HOME'] = base
   agents = []
+  warnings = []
 })
 
 afterEach(async () => {
@@ -37,7 +47,7 @@ afterEach(async () => {
 
 async function start(given: Readonly<Record<string, unknown>>): Promise<Agent> {
   const pace = { probePeriod: 100, gossipPeriod: 50 }
-  const agent = await runAgent(configurationOf({ api: 'off', ...pace, ...given }))
+  const agent = await runAgent(configurationOf({ api: 'off', ...pace, ...given }), { log })
   agents.push(agent)
   return agent
 }
@@ -137,6 +147,64 @@ test('a member starts with the code in its settings after a recovery and an exch
   const former = joinCodeText({ ...code, ring: '0123456789abcdef' })
   await start({ ...own('a'), join: former })
   expect(keysOf('a')).toEqual([exchanged])
+})
+
+/** Leaves the data directory of a ring of one. */
+async function found(name: string, given = {}): Promise<void> {
+  const agent = await start({ ...own(name), new: true, ...given })
+  const witness = join(base, name, 'witness.json')
+  await until(() => existsSync(witness) && readFileSync(witness, 'utf8').includes('"hasRing":true'))
+  await agent.stop('now')
+}
+
+test('an only member that has lost its keyring makes a new key by --new, and else says that it has none', async () => {
+  await found('a')
+  rmSync(join(base, 'a/keyring'))
+  await (await start({ ...own('a'), new: true })).stop('now')
+  expect(keysOf('a')).toHaveLength(1)
+  rmSync(join(base, 'a/keyring'))
+  await start(own('a'))
+  expect(warnings).toEqual([
+    expect.stringMatching(/no keyring .* a new key/),
+    expect.stringMatching(/no keyring .* does not encrypt/),
+  ])
+})
+
+test('a member with --new says that it does not encrypt where its --keyring is not there', async () => {
+  const keyring = join(base, 'keys')
+  await found('a', { keyring })
+  rmSync(keyring)
+  await start({ ...own('a'), new: true, keyring })
+  expect(warnings).toEqual([expect.stringContaining(`no keyring ${keyring}`)])
+})
+
+test('a --new that is refused leaves no key in a directory that was there', async () => {
+  mkdirSync(join(base, 'a'), { mode: 0o700 })
+  const refused = start({ ...own('a'), new: true, replace: 'b' })
+  await expect(refused).rejects.toMatchObject({ code: 'new.replace' })
+  expect(existsSync(join(base, 'a/keyring'))).toBe(false)
+})
+
+test('a node without a ring says that it does not take the key of a code, as it has a later one', async () => {
+  const codeOf = (ids: number[]): string =>
+    joinCodeText({ cluster: 'murmuration', seeds: [], key: newKey(ids) })
+  await (await start({ ...own('a'), join: codeOf([1]) })).stop('now')
+  const code = codeOf([])
+  await (await start({ ...own('a'), join: code })).stop('now')
+  expect(warnings).toEqual([expect.stringMatching(/a later key than the code.* delete/)])
+  rmSync(join(base, 'a/keyring'))
+  await start({ ...own('a'), join: code })
+  expect(keysOf('a')).toEqual([readJoinCode(code)?.key])
+})
+
+test('--new does not take its own directory, which a release wrote without a ring, for an old one', async () => {
+  const first = await start(own('a'))
+  const file = join(base, 'a/witness.json')
+  await until(() => existsSync(file))
+  await first.stop('now')
+  writeFileSync(file, readFileSync(file, 'utf8').replace(',"others":[],"hasRing":false', ''))
+  await start({ ...own('a'), advertise: first.address, new: true })
+  expect(warnings).toEqual([])
 })
 
 test('--new does not open a member on loopback to all hosts, where its ring has no key', async () => {
