@@ -2,6 +2,7 @@
  * Settings, each declared once with its unit, default, bounds and reason. The type, the check, the flag, `--help`, the
  * environment variable and the reference all follow from the declaration.
  */
+import { described } from './described.js'
 import { nearest } from './nearest.js'
 
 interface Described {
@@ -185,7 +186,8 @@ function readValue(setting: Setting, given: unknown): Read {
 function readNumber(setting: NumberSetting, given: unknown): Read {
   const value = typeof given === 'string' && given.trim() !== '' ? Number(given) : given
   if (typeof value !== 'number' || !Number.isFinite(value)) return refuse(setting, given)
-  if (setting.fraction !== true && !Number.isInteger(value)) return refuse(setting, given)
+  if (setting.fraction !== true && !Number.isInteger(value))
+    return refuse(setting, given, ', as a whole number')
   return value < setting.min || value > setting.max ? refuse(setting, given) : { value }
 }
 
@@ -212,10 +214,21 @@ function textsIn(list: string, between: RegExp | string = ','): string[] {
   return parts.filter((part) => part !== '')
 }
 
-function refuse(setting: Setting, given: unknown): Read {
-  const what = given === null ? 'it has no value' : `${JSON.stringify(given)} is not valid`
-  const problem = `${what}, give ${validRange(setting)}`
+function refuse(setting: Setting, given: unknown, more = ''): Read {
+  const what = given === null ? 'it has no value' : `${quoted(given)} is not valid`
+  const problem = `${what}, give ${validRange(setting)}${more}`
   return { value: setting.default, problem }
+}
+
+/** JSON has no NaN, no bigint and no object that holds itself, and programs pass anything. */
+function quoted(given: unknown): string {
+  if (typeof given === 'number') return String(given)
+  if (typeof given === 'function' || typeof given === 'symbol') return described(given)
+  try {
+    return JSON.stringify(given)
+  } catch {
+    return described(given)
+  }
 }
 
 function unknownSetting(declarations: Declarations, key: string): Problem {

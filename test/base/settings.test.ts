@@ -65,10 +65,12 @@ describe('a setting refuses', () => {
   test.each([
     ['probePeriod', 49, '49 is not valid, give 50 to 60000 ms'],
     ['probePeriod', 60001, '60001 is not valid, give 50 to 60000 ms'],
-    ['probePeriod', 100.5, '100.5 is not valid, give 50 to 60000 ms'],
+    ['probePeriod', 100.5, '100.5 is not valid, give 50 to 60000 ms, as a whole number'],
     ['probePeriod', '1s', '"1s" is not valid, give 50 to 60000 ms'],
     ['probePeriod', '', '"" is not valid, give 50 to 60000 ms'],
-    ['probePeriod', NaN, 'null is not valid, give 50 to 60000 ms'],
+    ['probePeriod', NaN, 'NaN is not valid, give 50 to 60000 ms'],
+    ['probePeriod', Infinity, 'Infinity is not valid, give 50 to 60000 ms'],
+    ['probePeriod', 100n, 'the bigint 100 is not valid, give 50 to 60000 ms'],
     ['probePeriod', null, 'it has no value, give 50 to 60000 ms'],
     ['factor', 9.1, '9.1 is not valid, give 0 to 9'],
     ['name', 'odd', 'odd has an odd number of letters'],
@@ -79,7 +81,7 @@ describe('a setting refuses', () => {
     ['seeds', 'ab,odd', 'odd has an odd number of letters'],
     ['seeds', [1], '[1] is not valid, give HOST:PORT,...'],
     ['seeds', 7, '7 is not valid, give HOST:PORT,...'],
-  ])('%s: %j', (key, given, says) => {
+  ])('%s: %p', (key, given, says) => {
     const { values, problems } = settle(declarations, { [key]: given })
     expect(problems).toEqual([{ setting: key, says: `${key}: ${says}` }])
     expect(values).toEqual(defaults)
