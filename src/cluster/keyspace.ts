@@ -3,6 +3,7 @@
  * a caller may name a replication, and the default is three copies in every datacenter.
  */
 import { nearest } from '../base/nearest.js'
+import { placed, placedForNow, type Placement } from '../ring/placement.js'
 import { parseFactor, type Factor, type Replication } from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
 import type { EncodedRecord } from './record/record-bytes.js'
@@ -29,6 +30,10 @@ const NAME = /^\w{1,48}$/
 export function keyspaceIn({ keyspaces }: RingRecord, name: string): Keyspace | undefined {
   const found = keyspaces.find((keyspace) => keyspace.name === name)
   return found && { name, replication: found.replication, from: 'record' }
+}
+
+export function placementIn(ring: Ring, { replication, from }: Keyspace): Placement {
+  return from === 'asked' ? placedForNow(ring, replication) : placed(ring, replication)
 }
 
 /** The label that its rows are kept under; null for a keyspace that is not the record's. */

@@ -139,11 +139,33 @@ const placements = new WeakMap<Ring, Map<string, Placement>>()
 
 /** The placement of a ring. The same arguments give the same object, so that callers share what it has computed. */
 export function placed(ring: Ring, replication: Replication): Placement {
-  const known = placements.get(ring) ?? new Map<string, Placement>()
-  placements.set(ring, known)
+  return keptIn(placements, ring, replication, Infinity)
+}
+
+/** The placements of `placedForNow`; at most PASSING_KEPT for each ring. */
+const passing = new WeakMap<Ring, Map<string, Placement>>()
+const PASSING_KEPT = 8
+
+/** The same for replications of which there is no end, such as those in questions: only the latest are kept. */
+export function placedForNow(ring: Ring, replication: Replication): Placement {
+  return keptIn(passing, ring, replication, PASSING_KEPT)
+}
+
+function keptIn(
+  all: typeof placements,
+  ring: Ring,
+  replication: Replication,
+  most: number,
+): Placement {
+  const kept = all.get(ring) ?? new Map<string, Placement>()
+  all.set(ring, kept)
   const key = describeReplication(replication)
-  const placement = known.get(key) ?? new Placement(ring, replication)
-  known.set(key, placement)
+  const held = kept.get(key)
+  if (held !== undefined) return held
+  const [oldest] = kept.keys()
+  if (kept.size >= most && oldest !== undefined) kept.delete(oldest)
+  const placement = new Placement(ring, replication)
+  kept.set(key, placement)
   return placement
 }
 
@@ -217,5 +239,9 @@ function quotasOf(
     repeats: factor.all - (racksOf.get(dc)?.size ?? 0),
   }))
   assert(quotas.length < NOWHERE, `${quotas.length} datacenters`)
-  return quotas.filter((quota) => quota.replicas > 0)
+  const held = quotas.filter((quota) => quota.replicas > 0)
+  // The walk for a part of a replica would never end.
+  for (const { replicas } of held)
+    if (!Number.isInteger(replicas)) throw new RangeError(`${replicas} copies: give a whole number`)
+  return held
 }

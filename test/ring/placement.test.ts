@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import type { TokenClaim, Member } from '../../src/ring/member.js'
 import { ownershipOf } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
-import { readReplication, type Replication } from '../../src/ring/replication.js'
+import { readReplication, simple, type Replication } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
 import { sample } from '../soak.js'
@@ -246,4 +246,11 @@ describe('laws', () => {
       }),
     )
   })
+})
+
+test('half a copy is refused: no walk would ever find it', () => {
+  const ring = Ring.of(
+    ['1', '2', '3'].map((id) => ({ id, dc: 'd', rack: 'r', tokens: [token(id)] })),
+  )
+  expect(() => new Placement(ring, simple(1.5))).toThrow(/1\.5 copies/)
 })

@@ -1,9 +1,8 @@
 /** The answer to `GET /v1/endpoints`: the replicas of one key, with the state of each. */
 import type { GossipView } from '../../gossip/view.js'
-import { placed } from '../../ring/placement.js'
 import { describeReplication } from '../../ring/replication.js'
 import { formatToken, tokenOf } from '../../ring/token.js'
-import { labelIn, type Keyspace } from '../keyspace.js'
+import { labelIn, placementIn, type Keyspace } from '../keyspace.js'
 import type { RingRecord } from '../record/record.js'
 import { unheardOf } from './ring-status.js'
 import { servedKey, type Served } from './served-ranges.js'
@@ -51,7 +50,7 @@ export function endpointsOf(
   const token = tokenOf(key)
   const label = labelIn(keyspace, held)
   const served = label === null ? undefined : servedKey(recordsOf(history, held), label, token)
-  const replicas = placed(known.ring, keyspace.replication).replicasOf(token)
+  const replicas = placementIn(known.ring, keyspace).replicasOf(token)
   return {
     keyspace: keyspace.name,
     replication: describeReplication(keyspace.replication),

@@ -1,10 +1,9 @@
 /** The answer to `GET /v1/ranges`: every range of a keyspace with its replicas, the primary first. */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
-import { placed } from '../../ring/placement.js'
 import { describeReplication } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
-import { labelIn, type Keyspace } from '../keyspace.js'
+import { labelIn, placementIn, type Keyspace } from '../keyspace.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import { endpointOf, recordsOf, writersIn, type Endpoint } from './endpoints.js'
 import { knownRing } from './known-ring.js'
@@ -47,7 +46,7 @@ export function rangesOf(
 ): KeyspaceRanges {
   const known = knownRing(view, held)
   const { ring } = known
-  const placement = placed(ring, keyspace.replication)
+  const placement = placementIn(ring, keyspace)
   const tokens = Array.from({ length: ring.size }, (_, i) => formatToken(ring.tokenAt(i)))
   const ranges = tokens.map((right, i): KeyspaceRange => ({
     range: [tokens.at(i - 1) ?? right, right],

@@ -9,7 +9,7 @@ import type { GossipView, Liveness, MemberView } from '../../gossip/view.js'
 import { ownershipOf } from '../../ring/ownership.js'
 import { placed } from '../../ring/placement.js'
 import { simple } from '../../ring/replication.js'
-import type { Keyspace } from '../keyspace.js'
+import { placementIn, type Keyspace } from '../keyspace.js'
 import { loadIn } from '../changes/load-fact.js'
 import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../record/record.js'
 import { knownRing, type KnownRing } from './known-ring.js'
@@ -98,7 +98,8 @@ export function nodesOf(
   { ring, held }: KnownRing,
   keyspace?: Keyspace,
 ): readonly NodeStatus[] {
-  const { primary, effective } = ownershipOf(placed(ring, keyspace?.replication ?? simple(1)))
+  const placement = keyspace === undefined ? placed(ring, simple(1)) : placementIn(ring, keyspace)
+  const { primary, effective } = ownershipOf(placement)
   const shares = keyspace === undefined ? primary : effective
   const owns = new Map(ring.members.map(({ id }, i) => [id, at(shares, i)]))
   const met = new Set(view.members.map(({ hostId }) => hostId))
