@@ -87,11 +87,12 @@ export function planChange(
     if (typeof next === 'string') return { kind: 'refused', says: next }
     state = next
   }
-  return { kind: 'plan', plan: compare(before, new Placement(state.ring, state.replication)) }
+  const after = new Placement(state.ring, state.replication)
+  return { kind: 'plan', plan: compare(before, after, changes.at(-1)?.kind === 'rebalance') }
 }
 
-/** The plan that leads from one placement to another. */
-export function compare(before: Placement, after: Placement): Plan {
+/** The plan that leads from one placement to another. @param isRebalanced see `warningsOf` */
+export function compare(before: Placement, after: Placement, isRebalanced = false): Plan {
   const transfers = transfer(before, after)
   const flows = flowsOf(transfers)
   return {
@@ -102,7 +103,7 @@ export function compare(before: Placement, after: Placement): Plan {
     flows,
     moved: movedShare(transfers),
     imbalance: { before: imbalanceOf(before), after: imbalanceOf(after) },
-    warnings: warningsOf(after),
+    warnings: warningsOf(after, isRebalanced),
   }
 }
 

@@ -51,11 +51,15 @@ export const NOT_EVENER = 'no token moves that were found make the ring more eve
  */
 export function rebalance(ring: Ring, replication: Replication, bar = DEFAULT_BAR): Rebalance {
   const found = searchMoves(ring, replication, bar)
-  const helps = found.moves.length === 0 || found.evened.length > 0
-  return helps ? found : nothing(ring, found.before, NOT_EVENER)
+  return isInVain(found, bar) ? nothing(ring, found.before, NOT_EVENER) : found
 }
 
-/** The same, but the ring can become less even by the moves: agents of release 0.1.0 make them nevertheless. */
+/** Whether the ring is above the bar, and the search has found nothing that helps. */
+export function isInVain({ before, evened }: Rebalance, bar: number): boolean {
+  return before > bar && evened.length === 0
+}
+
+/** As `rebalance`, but the ring can become less even by the moves: agents of release 0.1.0 make them nevertheless. */
 export function searchMoves(ring: Ring, replication: Replication, bar: number): Rebalance {
   const before = placed(ring, replication)
   const owned = ownershipOf(before)

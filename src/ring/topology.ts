@@ -1,5 +1,6 @@
 /** Reads a topology file: nodes with their tokens, and the replication. It reports all problems of a file at once. */
 import { nearest } from '../base/nearest.js'
+import { beginningOf } from '../base/shown.js'
 import { USUAL_RACK, type TokenClaim } from './member.js'
 import { readReplication, type Replication, type Strategy } from './replication.js'
 import { MOST_MEMBERS } from './ring.js'
@@ -193,7 +194,7 @@ function meant(given: string, known: readonly string[]): string {
 /** The first 60 characters of a value as JSON, for messages. */
 function excerpt(value: unknown): string {
   const text = value === undefined ? 'nothing' : JSON.stringify(value)
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text
+  return text.length > 60 ? `${beginningOf(text, 57)}...` : text
 }
 
 function isFields(value: unknown): value is Fields {

@@ -1,6 +1,6 @@
 /** Warnings for placements that are allowed but unwise, each in one sentence with a figure. */
 import { weightOf } from './member.js'
-import { groupsOf, ownershipOf, type RackShare } from './ownership.js'
+import { groupsOf, type RackShare } from './ownership.js'
 import { placeOf, type Placement } from './placement.js'
 import { factorsOf } from './replication.js'
 
@@ -14,12 +14,13 @@ export interface Warning {
 /** A node is called hot when it owns more than this multiple of the mean of its rack. */
 const HOT = 1.1
 
-export function warningsOf(placement: Placement, ownership = ownershipOf(placement)): Warning[] {
-  const groups = groupsOf(placement, ownership)
+/** @param isRebalanced whether the placement is what a rebalance has made: another one is not advised then */
+export function warningsOf(placement: Placement, isRebalanced = false): Warning[] {
+  const groups = groupsOf(placement)
   return [
     ...unreachable(placement),
     ...rackWarnings(placement, groups),
-    ...groups.flatMap((group) => hotNode(group, placement)),
+    ...groups.flatMap((group) => hotNode(group, placement, isRebalanced)),
     ...withoutCopies(placement),
   ]
 }
@@ -83,10 +84,11 @@ function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placeme
   return data / weight / mean
 }
 
-function hotNode(group: RackShare, placement: Placement): Warning[] {
+function hotNode(group: RackShare, placement: Placement, isRebalanced: boolean): Warning[] {
   const { ratio, fullest } = group
   if (ratio <= HOT || ratio <= HOT * bestRatio(group, placement)) return []
-  const says = `${fullest.id} holds ${ratio.toFixed(2)} times the mean of its rack: rebalance`
+  const end = isRebalanced ? ', even after the rebalance' : ': rebalance'
+  const says = `${fullest.id} holds ${ratio.toFixed(2)} times the mean of its rack${end}`
   return [{ kind: 'hot-node', about: fullest.id, says }]
 }
 

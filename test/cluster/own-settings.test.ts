@@ -2,6 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { ownChanges, ownSettingsIn } from '../../src/cluster/cluster-settings.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
+import { WHOLE_CHARACTERS_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
 import { after, founders, newcomer, verdict } from './fixture.js'
 
@@ -72,4 +73,15 @@ test('nothing is done where it is so already', () => {
   })
   const set = after(ring, [configure('app.schema', '7')])
   expect(verdict(set, configure('app.schema', '7'))).toMatchObject({ kind: 'void' })
+})
+
+test.each([
+  [WHOLE_CHARACTERS_LEVEL, '...'],
+  [WHOLE_CHARACTERS_LEVEL - 1, '\ufffd...'],
+])('at feature level %i a reason that is cut within an emoji ends in %s', (features, end) => {
+  const begun = 'a'.repeat(59)
+  const set = after(firstRecord([newcomer('n1', 8, features)], 0), [
+    configure('app.x', `${begun}😀`),
+  ])
+  expect(decodeRecord(set.bytes)?.record.why).toEqual([`app.x is set to ${begun}${end}`])
 })

@@ -194,6 +194,13 @@ describe('a keyspace keeps its last copy', () => {
     expect(verdict(finished(begun), leave('n4', true))).toMatchObject(emptied)
   })
 
+  test('a new one waits for the leave of the only node that would keep it, and is refused then', () => {
+    const leaving = after(far(LAST_COPY_LEVEL, 'n3@dc2/a', 'n4@dc3/a'), [leave('n4')])
+    const late = { kind: 'create', name: 'late', replication: network({ dc3: 1 }) } as const
+    expect(verdict(leaving, late).kind).toBe('waits')
+    expect(verdict(finished(leaving), late)).toMatchObject({ why: 'no node is in dc3' })
+  })
+
   test('below the level plans stay as they were, but nobody is advised to force it', () => {
     const held = far(LAST_COPY_LEVEL - 1, 'n3@dc2/a')
     expect([none, leave('n3', true)].map((wish) => verdict(held, wish).kind)).toEqual([

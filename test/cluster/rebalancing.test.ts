@@ -1,12 +1,16 @@
-/** A rebalance of nodes whose weights differ much. */
-import { expect, test } from '@jest/globals'
+/** A rebalance of nodes whose weights differ much, and of keyspaces that ignore datacenters. */
+import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
-import { EVENING_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { ringOf } from '../../src/cluster/plan/layout.js'
+import { EVENING_LEVEL, RACKLESS_LEVEL } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { imbalanceOf } from '../../src/ring/ownership.js'
+import { placed } from '../../src/ring/placement.js'
+import { simple } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
-import { founders, newcomer, verdict, withKeyspace } from './fixture.js'
+import { after, finished, founders, newcomer, verdict, withKeyspace } from './fixture.js'
 
 /** By weight in thousandths. Levelling them would leave the fullest node with four times as much as now. */
 const HELD: readonly (readonly [weight: number, ...tokens: string[]])[] = [
@@ -43,4 +47,44 @@ test('one datacenter is levelled although another, less even one cannot be', () 
   const uneven = known(encodeRecord({ ...record, members }), 'a record that fits')
   expect(verdict(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe('done')
   expect(isWorthLevelling(uneven.record)).toBe(true)
+})
+
+describe('where all keyspaces have SimpleStrategy', () => {
+  const replication = simple(1)
+  const unevenness = ({ record }: EncodedRecord): number =>
+    imbalanceOf(placed(ringOf(record), replication))
+  const grown = (features: number): EncodedRecord => {
+    const first = firstRecord(
+      ['n1', 'n2', 'n3'].map((name) => newcomer(name, 16, features)),
+      0,
+    )
+    return ['n4', 'n5', 'n6'].reduce(
+      (held, name) =>
+        finished(after(held, [{ kind: 'join', who: newcomer(`${name}@dc2/a`, 16, 4) }])),
+      after(first, [{ kind: 'create', name: 'shop', replication }]),
+    )
+  }
+
+  test('nodes of another datacenter get even shares of them', () => {
+    expect(unevenness(grown(RACKLESS_LEVEL))).toBeLessThan(1.05)
+  })
+
+  test('a rebalance evens these shares, which earlier programs do not look at', () => {
+    const wish = { kind: 'rebalance', bar: 1050 } as const
+    const old = grown(RACKLESS_LEVEL - 1)
+    expect(unevenness(old)).toBeGreaterThan(1.1)
+    expect(verdict(old, wish).kind).toBe('void')
+    const record = { ...old.record, features: RACKLESS_LEVEL }
+    const upgraded = known(encodeRecord(record), 'a record that fits')
+    expect(unevenness(finished(after(upgraded, [wish])))).toBeLessThan(1.051)
+  })
+})
+
+test.each([
+  [EVENING_LEVEL, /^no token moves/],
+  [EVENING_LEVEL - 1, /^0 token moves/],
+])('at feature level %i one that finds no move says %s', (features, why) => {
+  const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, features))
+  const held = withKeyspace(firstRecord(heavy, 0))
+  expect(verdict(held, { kind: 'rebalance', bar: 1050 }).why).toMatch(why)
 })

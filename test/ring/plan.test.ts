@@ -263,3 +263,12 @@ test('a node beyond the most that can be planned is refused', () => {
   expect(planChange(full, [{ kind: 'add', member }])).toEqual({ kind: 'refused', says })
   expect(() => Ring.of(full.nodes).with({ ...member, tokens: [] })).toThrow('65536 members')
 })
+
+test('a plan that ends with a rebalance does not advise one', () => {
+  const nodes = [node('a', 'r', '0'), node('b', 'r', '1'), node('c', 'r', '2'), node('d', 'r', '3')]
+  const given = { ...good, nodes: nodes.map((one, i) => ({ ...one, weight: 1 + i })) }
+  const hot = planned(given, { kind: 'rebalance' }).warnings.filter(
+    ({ kind }) => kind === 'hot-node',
+  )
+  expect(hot.map(({ says }) => says)).toEqual([expect.stringMatching(/even after the rebalance$/)])
+})

@@ -78,7 +78,7 @@ function recordWithout(
     committee: still.committee.filter((hostId) => !lost.includes(hostId)),
     // Earlier intents are void: a lost majority may have decided them in records that are lost too.
     horizon: epoch,
-    why: [shortWhy(`recovered without ${namesIn(still, lost)}`)],
+    why: [shortWhy(still, `recovered without ${namesIn(still, lost)}`)],
   }
 }
 

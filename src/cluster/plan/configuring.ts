@@ -7,7 +7,7 @@ import { utf8Length } from '../../base/utf8.js'
 import { canonicalValue, problemOf, isOwn, ownPart } from '../cluster-settings.js'
 import { OWN_SETTINGS_LEVEL } from '../record/features.js'
 import { SETTING_VALUE_BYTES } from '../record/fields.js'
-import type { ConfigEntry, RingRecord } from '../record/record.js'
+import { cutShort, type ConfigEntry, type RingRecord } from '../record/record.js'
 import { hasRoom, overfull } from './room.js'
 import { command, done, refused, noEffect, type RequestVerdict } from './step.js'
 
@@ -64,7 +64,8 @@ function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdi
       overfull(next) ??
       refused(`the record of the ring has no room for ${name}`, 'Give it a shorter value.')
     )
-  return done(next, value === '' ? `${name} is unset` : `${name} is set to ${shortened(value)}`)
+  const said = value.length <= VALUE_SHOWN ? value : cutShort(record, value, VALUE_SHOWN)
+  return done(next, value === '' ? `${name} is unset` : `${name} is set to ${said}`)
 }
 
 /** The settings with one of them changed, in order of name. @param value '' removes the setting */
@@ -103,8 +104,4 @@ function problemWith(record: RingRecord, name: string, value: string): RequestVe
 
 function bytesOf({ name, value }: ConfigEntry): number {
   return isOwn(name) ? utf8Length(name) + utf8Length(value) : 0
-}
-
-function shortened(value: string): string {
-  return value.length <= VALUE_SHOWN ? value : `${value.slice(0, VALUE_SHOWN)}...`
 }

@@ -76,6 +76,12 @@ export function placementsOf(
   ]
 }
 
+/** Whether a movement takes the last copy of a keyspace. */
+export function isEmptied(record: RingRecord, move: Move, keyspace: RecordKeyspace): boolean {
+  const [before, after] = placementsOf(record, move, keyspace)
+  return before.width > 0 && after.width === 0
+}
+
 function measure(record: RingRecord, move: Move): Footprint {
   const targets = new Set<HostId>()
   /** Sets of replicas by their host ids, before and after; at most one for each range and datacenter. */

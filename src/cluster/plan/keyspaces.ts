@@ -6,9 +6,9 @@ import {
   replicationOption,
   type Replication,
 } from '../../ring/replication.js'
-import { UNBLOCKING_LEVEL } from '../record/features.js'
+import { LAST_COPY_LEVEL, UNBLOCKING_LEVEL } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
-import { clash } from './footprint.js'
+import { clash, isEmptied } from './footprint.js'
 import { begin, describe, distinct, lostBy } from './stages.js'
 import { changesOf, ringOf } from './layout.js'
 import { movement } from './membership.js'
@@ -47,6 +47,9 @@ export function judgeCreate(
   const held = record.moves.find((move) => lostBy(next, move).length > 0)
   if (held !== undefined && record.features >= UNBLOCKING_LEVEL)
     return waits(`${describe(record, held)} is under way, and it would have no majority`, held.id)
+  const last = record.moves.find((move) => isEmptied(record, move, created))
+  if (last !== undefined && record.features >= LAST_COPY_LEVEL)
+    return waits(`${describe(record, last)} is under way, and no other node would keep it`, last.id)
   return done(next, `keyspace ${name} with ${describeReplication(replication)}`)
 }
 

@@ -5,9 +5,10 @@
 import { known } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { TokenClaim, Member } from '../../ring/member.js'
-import { factorsOf, type Factor, type Replication } from '../../ring/replication.js'
+import { factorsOf, simple, type Factor, type Replication } from '../../ring/replication.js'
 import { changed, Ring, type PendingChange } from '../../ring/ring.js'
 import { DEFAULT_COPIES } from '../keyspace.js'
+import { RACKLESS_LEVEL } from '../record/features.js'
 import {
   labelOf,
   memberOf,
@@ -105,10 +106,12 @@ export function copiesOf(replication: Replication): (readonly [dc: string, copie
 
 /**
  * The replication that new tokens are placed for: in each datacenter the most copies that any
- * keyspace keeps there, or the default of a keyspace.
+ * keyspace keeps there, or the default of a keyspace. Where all keyspaces ignore datacenters and racks, so does this.
  */
 export function allocationOf(record: RingRecord, dcs: readonly string[]): Replication {
   const replications = replicationsOf(record)
+  const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
+  if (isSimple && record.features >= RACKLESS_LEVEL) return simple(mostCopies(replications, ''))
   const all = [...new Set([...record.members.map(({ dc }) => dc), ...dcs])].sort()
   const most = (dc: string): Factor => ({ all: mostCopies(replications, dc), transient: 0 })
   return { kind: 'network', factors: new Map(all.map((dc) => [dc, most(dc)])) }

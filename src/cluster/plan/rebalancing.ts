@@ -1,5 +1,5 @@
 /** Judges intents to rebalance: one pass of `ring/rebalance.ts` becomes one movement. */
-import { NOT_EVENER, searchMoves, type Rebalance } from '../../ring/rebalance.js'
+import { isInVain, NOT_EVENER, searchMoves, type Rebalance } from '../../ring/rebalance.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
 import { EVENING_LEVEL } from '../record/features.js'
@@ -16,8 +16,8 @@ export function judgeRebalance(record: RingRecord, id: string, bar: number): Req
   const [first] = record.moves
   if (first !== undefined) return waits('movements are under way', first.id)
   const pass = passOver(record, bar)
+  if (record.features >= EVENING_LEVEL && isInVain(pass, ratioOf(bar))) return noEffect(NOT_EVENER)
   if (pass.moves.length === 0) return noEffect(pass.reason)
-  if (record.features >= EVENING_LEVEL && pass.evened.length === 0) return noEffect(NOT_EVENER)
   const tokens = levelledBy(pass)
   return (
     crowdedBy(record, tokens) ??
@@ -35,10 +35,14 @@ export function passOver(record: RingRecord, bar: number): Rebalance {
   const of = `${bar} ${describeReplication(replication)}`
   const last = passes.get(ring)
   if (last?.of === of) return last.pass
-  // The ring's plan takes no bar below 1.001: the last thousandth would cost the most copies.
-  const pass = searchMoves(ring, replication, Math.max(1.001, bar / 1000))
+  const pass = searchMoves(ring, replication, ratioOf(bar))
   passes.set(ring, { of, pass })
   return pass
+}
+
+/** The ring's plan takes no bar below 1.001: the last thousandth would cost the most copies. */
+function ratioOf(bar: number): number {
+  return Math.max(1.001, bar / 1000)
 }
 
 /** The members whose tokens a pass changes, each with all its new tokens. */

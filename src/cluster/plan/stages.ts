@@ -26,7 +26,7 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
-import { footprintOf, placementsOf, type ReplicaGroup, clash } from './footprint.js'
+import { footprintOf, isEmptied, type ReplicaGroup, clash } from './footprint.js'
 import { handoverOf, isNeededForLocks } from './committee.js'
 import { changesOf, replicationAfter, replicationsOf, ringAfterMove, ringOf } from './layout.js'
 import { crowdedByAcks } from './room.js'
@@ -90,10 +90,7 @@ export function begin(record: RingRecord, move: Move, what: string): RequestVerd
 /** Why a leave or a change of replication would lose all rows of a keyspace, if so: they have nowhere to go. */
 export function emptiedBy(record: RingRecord, move: Move): Refusal | undefined {
   if (move.kind !== 'leave' && move.kind !== 'alter') return undefined
-  const emptied = record.keyspaces.find((keyspace) => {
-    const [before, after] = placementsOf(record, move, keyspace)
-    return before.width > 0 && after.width === 0
-  })
+  const emptied = record.keyspaces.find((keyspace) => isEmptied(record, move, keyspace))
   if (emptied === undefined) return undefined
   const { name } = emptied
   return refused(

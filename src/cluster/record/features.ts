@@ -63,8 +63,10 @@ export const EPHEMERAL_LEVEL = 4
 export const UNSEATING_LEVEL = 4
 /** From this level on no leave and no change of replication takes the last copy of a keyspace. */
 export const LAST_COPY_LEVEL = 4
-/** From this level on a leave needs no racks for the copies of SimpleStrategy, which ignores them. */
+/** From this level on racks count neither for a leave nor for new tokens where SimpleStrategy ignores them. */
 export const RACKLESS_LEVEL = 4
 /** From this level on neither a new keyspace nor a movement that cannot be cancelled makes the ring wait for the dead. */
 export const UNBLOCKING_LEVEL = 4
+/** From this level on a reason that is cut short ends with a whole character. */
+export const WHOLE_CHARACTERS_LEVEL = 4
 // ANCHOR_END: features
