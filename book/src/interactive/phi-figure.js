@@ -218,6 +218,23 @@
     }
   };
 
+  // src/base/described.ts
+  function described(value) {
+    switch (typeof value) {
+      case "undefined":
+        return "undefined";
+      case "number":
+      case "bigint":
+      case "boolean":
+        return `the ${typeof value} ${value}`;
+      case "object":
+        if (value === null) return "null";
+        return "then" in value ? "a promise: await it" : "an object";
+      default:
+        return `a ${typeof value}`;
+    }
+  }
+
   // src/base/nearest.ts
   function nearest(given, names) {
     let best;
@@ -296,7 +313,8 @@
   function readNumber(setting, given) {
     const value = typeof given === "string" && given.trim() !== "" ? Number(given) : given;
     if (typeof value !== "number" || !Number.isFinite(value)) return refuse(setting, given);
-    if (setting.fraction !== true && !Number.isInteger(value)) return refuse(setting, given);
+    if (setting.fraction !== true && !Number.isInteger(value))
+      return refuse(setting, given, ", as a whole number");
     return value < setting.min || value > setting.max ? refuse(setting, given) : { value };
   }
   function readText(setting, given) {
@@ -318,10 +336,19 @@
     const parts = list.split(between).map((part) => part.trim());
     return parts.filter((part) => part !== "");
   }
-  function refuse(setting, given) {
-    const what = given === null ? "it has no value" : `${JSON.stringify(given)} is not valid`;
-    const problem = `${what}, give ${validRange(setting)}`;
+  function refuse(setting, given, more = "") {
+    const what = given === null ? "it has no value" : `${quoted(given)} is not valid`;
+    const problem = `${what}, give ${validRange(setting)}${more}`;
     return { value: setting.default, problem };
+  }
+  function quoted(given) {
+    if (typeof given === "number") return String(given);
+    if (typeof given === "function" || typeof given === "symbol") return described(given);
+    try {
+      return JSON.stringify(given);
+    } catch {
+      return described(given);
+    }
   }
   function unknownSetting(declarations, key) {
     const near = nearest(key, Object.keys(declarations));
