@@ -102,12 +102,15 @@ export async function keepKey(
     return configuration
   }
   if (!isFirst || (await heldIn(file)) !== undefined) return configuration
-  const wasOwn = file === ownKeyring(configuration.dataDir) && witness?.ownKeys === true
+  const isOwn = file === ownKeyring(configuration.dataDir)
+  const wasOwn = isOwn && witness?.ownKeys === true
   const isLostAlone = wasOwn && witness.others?.length === 0
   // The other members of the ring would not understand this agent any more.
   if (isMember && !isLostAlone) {
+    // Opening it fails as for any file that may be there at the next start.
+    if (!isOwn && needsKeys(configuration.encryption)) return configuration
     // `checkKeys` tells of keys that were in the data directory.
-    if (!wasOwn && configuration.encryption !== 'off') warn(unencrypted(file))
+    if (!wasOwn && configuration.encryption === 'auto') warn(unencrypted(file))
     return Object.freeze({ ...configuration, keyring: '' })
   }
   await writeKeyring(file, { keys: [newKey([])], mode: undefined })
@@ -117,6 +120,10 @@ export async function keepKey(
       `There is no keyring ${file} any more: this agent has made a new key, and earlier codes have ended.`,
     )
   return configuration
+}
+
+function needsKeys(encryption: Configuration['encryption']): boolean {
+  return encryption !== 'auto' && encryption !== 'off'
 }
 
 function unencrypted(file: string): string {
@@ -135,11 +142,18 @@ export function checkKeys(
 ): void {
   if (witness?.ownKeys !== true || keyring !== '' || encryption === 'off') return
   const file = ownKeyring(dataDir)
-  if (witness.others?.length === 0) return existsSync(file) ? undefined : warn(unencrypted(file))
+  if (witness.others?.length !== 0)
+    throw new OperatorError(
+      'keyring.missing',
+      `There is no keyring ${file}, and the other members do not hear this node without it.`,
+      'Start this agent with --join CODE, which has the key: `murmur cluster code` shows the CODE on another host.',
+    )
+  if (existsSync(file)) return
+  if (!needsKeys(encryption)) return warn(unencrypted(file))
   throw new OperatorError(
     'keyring.missing',
-    `There is no keyring ${file}, and the other members do not hear this node without it.`,
-    'Start this agent with --join CODE, which has the key: `murmur cluster code` shows the CODE on another host.',
+    `There is no keyring ${file}, which --encryption ${encryption} needs.`,
+    'Put it back, or start this agent with --new, which makes a new key.',
   )
 }
 

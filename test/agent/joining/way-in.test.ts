@@ -1,7 +1,7 @@
 /** Agents that are told little: the first of a cluster, those with its code, and copies of one program. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
-import { realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
@@ -176,6 +176,21 @@ test('a member with --new says that it does not encrypt where its --keyring is n
   rmSync(keyring)
   await start({ ...own('a'), new: true, keyring })
   expect(warnings).toEqual([expect.stringContaining(`no keyring ${keyring}`)])
+})
+
+test.each([
+  ['its own keyring', {}],
+  ['a --keyring', { new: true, keyring: 'keys' }],
+])('a member that must encrypt and lacks %s ends as for a file that may come', async (_, given) => {
+  process.chdir(base)
+  await found('a', given)
+  const keyring = 'keyring' in given ? given.keyring : join(base, 'a/keyring')
+  renameSync(keyring, 'away')
+  const again = { ...own('a'), ...given, encryption: 'require' }
+  await expect(start(again)).rejects.toMatchObject({ code: 'keyring.missing' })
+  renameSync('away', keyring)
+  await start(again)
+  expect(warnings).toEqual([])
 })
 
 test('a --new that is refused leaves no key in a directory that was there', async () => {
