@@ -169,3 +169,12 @@ test('whatever a replica had, it holds a copy that it has merged', async () => {
     }
   expect(lacking).toEqual([])
 })
+
+test('a row is held with the bid of the lock that won a race, so that a copy of it ends', async () => {
+  const stamp = { millis: 30, counter: 0, hostId: HOST }
+  const bidBy = (lock: string): Entry => row(25, 'apple', { bid: { lock, token: 3, stamp } })
+  // The greater name wins, and the longer one has the greater bytes.
+  const { versions } = await replica(bidBy('till'))
+  await versions.mergeRun([bidBy('stock')])
+  expect(await versions.holds([bidBy('stock')])).toBe(true)
+})

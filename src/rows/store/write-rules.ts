@@ -70,7 +70,7 @@ export function decideWrite(
   const both = held === undefined ? value : joined(held, value)
   const isOlder = held !== undefined && compareBytes(held, value) > 0
   const taken: WriteResult = { kind: 'written', ...(isOlder && { instead: held }) }
-  if (both === held) return { result: taken }
+  if (compareVersions(both, held ?? null) === 0) return { result: taken }
   const limit = origin === 'copy' ? bounds.floor : bounds.promise
   if (isOlder || limit === 0 || placeOf(value) > limit) return { result: taken, value: both }
   if (origin !== 'copy') return { result: { kind: 'late', upTo: limit } }
