@@ -15,7 +15,7 @@ import { readReply, readRequest, replyBytes, requestBytes } from './request-byte
 import type { Answer, Ask, Reply, Request } from './request.js'
 import { placesOf } from '../../cluster/plan/places.js'
 import { rowPlace, keyspaceIn, rowKey, stampIn } from '../row.js'
-import type { Stamp } from '../version.js'
+import { millisIn, type Stamp } from '../version.js'
 import type { Rpc, Service } from '../../base/rpc.js'
 import type { Found } from './replica.js'
 import { DamagedRow, StorageError, type Entry, type Storage } from '../storage.js'
@@ -477,6 +477,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     if (!(error instanceof DamagedRow) || !this.mender.comesAfter(entry)) throw error
     // The damaged row may have had a fencing token. Then the newer stamp does not decide.
     if (await versions.knowsGuards()) throw error
+    // Or a stamp from a clock that was ahead, under which the replicas that are down would hide this write.
+    const { millis } = await versions.moment()
+    if (millis < LAST_MOMENT.millis && millis > millisIn(entry.value) + ANSWER) throw error
     const taken = await versions.replace(entry.key, entry.value, effect.origin)
     if (taken.kind === 'written') this.mender.overwritten(entry.key)
     return taken

@@ -13,12 +13,14 @@
  *   of a former holder that only some replicas have can come to light later.
  */
 import type { Level } from '../../base/level.js'
+import type { Millis } from '../../base/machine.js'
 import type { Operation, Outcome } from './coordinator.js'
-import { compareStamps, levelWithFence, refusal } from '../store/guard.js'
-import { LAST_MOMENT, NO_MOMENT, type Moment } from '../hybrid-clock.js'
+import { compareStamps, joined, levelWithFence, refusal } from '../store/guard.js'
+import { isTooFarAhead, LAST_MOMENT, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 import type { Ask } from './request.js'
 import {
   hasGuard,
+  millisIn,
   readVersion,
   versionBytes,
   type Fence,
@@ -91,6 +93,7 @@ export function* writing(
   let isRead = !knowsMoments && repeats && fence === null
   let isReady = knowsMoments || (fence === null && !repeats)
   let follows = fence !== null
+  let isSpread = false
   for (;;) {
     if (entry === undefined || !isReady) {
       // A look, unlike a read, does not leave what it finds on a majority.
@@ -124,7 +127,15 @@ export function* writing(
     if (sent.kind === 'open') continue
     if (sent.kind !== 'failed') return sent
     const { late, doubt = false } = sent
-    if (late !== undefined && !doubt) {
+    if (late !== undefined && !isSpread && doubt && isAhead(late, entry)) {
+      // A replica that was away while the clocks were wrong lacks the promise of the others, and takes every write first.
+      // The stamp must stay then. A read brings the version to the others as a copy, and they confirm what they hold.
+      isSpread = true
+      const found = yield readOfAll(key)
+      if (found.kind !== 'row') yield operation(target, { kind: 'read', key })
+      continue
+    }
+    if (late !== undefined && !isSpread && !doubt) {
       // The replicas have promised a round of repair to take no new write of that time.
       if (repeats && fence === null) {
         const found = yield operation(target, { kind: 'read', key })
@@ -160,9 +171,21 @@ export function* reading(target: RowTarget, stamps: Pick<Stamps, 'next'>): Reque
     const bid = { ...fence, stamp: stamps.next() }
     const shown = yield operation(target, { kind: 'bid', key, bid })
     if (shown.kind === 'row') {
-      const held = heldIn(shown)
       const still = refusedBy(shown, fence)
-      if (still !== undefined || held === undefined) return still ?? shown
+      if (still !== undefined || shown.value === null) return still ?? shown
+      // Replicas drop tombstones, so the bid may have missed one that the read has found.
+      const newest = joined(shown.value, found.value ?? shown.value)
+      const held = readVersion(newest)
+      if (held === undefined) return shown
+      if (isUnread(held, heldIn(found))) {
+        // An old disk may have brought it back. As a copy it is refused then, and a read that asks that disk deletes it.
+        const entry = { key, value: newest }
+        const given = yield operation(target, { kind: 'write', entry, repairs: true })
+        if (given.kind === 'written') continue
+        const settled = yield readOfAll(key)
+        if (settled.kind === 'row') continue
+        return given
+      }
       const value = takenOver(held, bid)
       const kept = yield operation(target, { kind: 'write', entry: { key, value } })
       if (kept.kind === 'written') return { ...shown, value }
@@ -180,6 +203,15 @@ function operation({ level, fence }: RowTarget, ask: Ask): Operation {
   return { level: fence === null ? level : levelWithFence(level), ask }
 }
 
+function readOfAll(key: Uint8Array): Operation {
+  return { level: 'ALL', ask: { kind: 'read', key } }
+}
+
+/** Whether a promise was made by clocks that were far ahead of the one that has stamped a write. */
+function isAhead(promise: Millis, { value }: Entry): boolean {
+  return isTooFarAhead({ millis: promise, counter: 0 }, millisIn(value))
+}
+
 // Rows that a lock guards.
 
 function heldIn(outcome: Outcome): Version | undefined {
@@ -192,6 +224,12 @@ function refusedBy(found: Outcome, fence: Fence | null): Outcome | undefined {
   const guard = value === null ? undefined : refusal(value, fence ?? undefined)
   if (guard === undefined || (fence === null && guard.free)) return undefined
   return { kind: 'failed', trouble: 'guarded', epoch: 0, short: [], said: [], guard }
+}
+
+/** Whether a bid has found a value without a guard that the read before it has not. */
+function isUnread(held: Version, read: Version | undefined): boolean {
+  if (held.guard !== undefined || held.value === null) return false
+  return read === undefined || compareStamps(held.stamp, read.stamp) !== 0
 }
 
 /** Whether a majority holds the row under this very token, so that a read needs no bid. */
