@@ -10,7 +10,17 @@ export const PRIVATE_DIRECTORY = 0o700
 export const PRIVATE_FILE = 0o600
 
 /** What an agent makes in its data directory; anything else there is somebody's own. */
-const OWN = ['state', 'rows', 'copies', 'witness.json', 'agent.pid']
+const OWN = [
+  ...['state', 'rows', 'copies', 'witness.json', 'missed.json', 'services.json', 'agent.pid'],
+  ...['left', 'rows-are-earlier', 'rows-were-lost'],
+]
+/** Has its own rules, and may be a link to a file that others need. */
+const KEYRING = 'keyring'
+
+/** The bits of a mode that mark a folder for several users, as on /tmp: sticky, and set-group-id. */
+const FOR_SEVERAL = 0o3000
+const GROUP_WRITES = 0o020
+const ALL_WRITE = 0o002
 
 /** @param warn is told where the mode cannot be set: an agent starts all the same */
 export async function closeToOthers(
@@ -18,11 +28,19 @@ export async function closeToOthers(
   warn: (text: string) => void,
 ): Promise<void> {
   try {
-    await chmodWhereOpen(directory)
+    if (!(await isShared(directory))) await chmodWhereOpen(directory)
     for (const name of OWN) await closeAll(join(directory, name))
   } catch (error) {
     warn(`Others may be able to read ${directory}: its mode cannot be set (${errorText(error)}).`)
   }
+}
+
+/** Whether others may need a folder: it was set up for several users or for a group, or holds what no agent has made. */
+async function isShared(directory: string): Promise<boolean> {
+  const { mode } = await stat(directory)
+  if ((mode & FOR_SEVERAL) !== 0 || (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES)
+    return true
+  return (await readdir(directory)).some((name) => name !== KEYRING && !OWN.includes(name))
 }
 
 /** A file or a directory of files; nothing where there is none. */

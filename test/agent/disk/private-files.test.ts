@@ -29,17 +29,42 @@ test('data directories and recordings of released builds are closed to others at
     const rows = await LevelStorage.open(join(data, 'rows'))
     await rows.close()
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
-    writeFileSync(join(data, 'theirs'), '')
     chmodSync(data, 0o755)
     expect(openIn(base).length).toBeGreaterThan(8)
     process.umask(0o077)
     const { database } = await openDataDirectory(data, tornState.cluster)
     const files = await RecordingFiles.open(join(base, 'record'), 4, () => undefined)
     await files.close()
-    expect(openIn(base)).toEqual(['data/theirs 644'])
+    expect(openIn(base)).toEqual([])
     await database.close()
   } finally {
     process.umask(former)
     rmSync(base, { recursive: true })
+  }
+})
+
+test.each([
+  ['1777', []],
+  ['2770', []],
+  ['770', []],
+  ['755', ['theirs']],
+])('a folder of mode %s with the files %j is shared, and stays as it is', async (mode, names) => {
+  const data = mkdtempSync(join(tmpdir(), 'murmur-private-'))
+  try {
+    for (const name of [...names, 'missed.json']) {
+      writeFileSync(join(data, name), '')
+      chmodSync(join(data, name), 0o644)
+    }
+    chmodSync(data, mode)
+    const modeOf = (name: string): string => (statSync(join(data, name)).mode & 0o7777).toString(8)
+    // A system may not let this user set all of these bits.
+    const before = modeOf('.')
+    const { database } = await openDataDirectory(data, 'blue')
+    await database.close()
+    expect(['.', 'missed.json'].map(modeOf)).toEqual([before, '600'])
+    expect(statSync(join(data, 'state')).mode & 0o777).toBe(0o700)
+    for (const name of names) expect(modeOf(name)).toBe('644')
+  } finally {
+    rmSync(data, { recursive: true })
   }
 })
