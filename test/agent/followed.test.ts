@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   renameSync,
@@ -271,4 +272,14 @@ test.each([
   await b.stop('now')
   await start('b', { seeds: a.address, ...sealed(isSealed) })
   await until(() => sizeOf(a) === 2)
+})
+
+test('a witness that the disk has refused is written once it can be', async () => {
+  const obstacle = join(base, 'a', 'witness.json.new')
+  mkdirSync(obstacle, { recursive: true })
+  const say = jest.fn<Log['say']>()
+  await start('a', {}, { ...silentLog, say })
+  await until(() => say.mock.calls.some(([, text]) => text.includes('witness')))
+  rmSync(obstacle, { recursive: true })
+  await until(() => existsSync(join(base, 'a', 'witness.json')))
 })
