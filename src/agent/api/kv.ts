@@ -497,7 +497,11 @@ function failed(
       .map((hostId) => nameIn(record, hostId))
       .sort()
       .join(', ')
-  const lacks = short.map((each) => {
+  // Where nobody was asked, a set of replicas that are all up has only not answered yet.
+  const lacking = short.filter(
+    (each) => trouble !== 'unavailable' || isTooFew(each) || each.refused.length > 0,
+  )
+  const lacks = lacking.map((each) => {
     const { needed, got, missing, refused } = each
     if (isTooFew(each))
       return got + missing.length === 0

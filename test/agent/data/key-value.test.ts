@@ -482,6 +482,18 @@ describe('failures name who is missing', () => {
     expect(JSON.stringify(all.body)).toContain('3 replicas are needed, and these are down: n3')
   })
 
+  test('a datacenter in which nobody is down is not named as lacking', async () => {
+    const ring = after(founders('n1', 'n3@dc2/rack1'), [
+      { kind: 'create', name: 'both', replication: network({ dc1: 1, dc2: 1 }) },
+    ])
+    dead.add('n3')
+    const each = { ...asked({ level: 'EACH_QUORUM' }), keyspace: 'both' }
+    const { body } = await getRow(serviceOf('n1', [ring]), each, 'a')
+    const message =
+      '"a" at EACH_QUORUM: unavailable: 1 replicas are needed, and these are down: n3.'
+    expect(body).toMatchObject({ error: { message } })
+  })
+
   test.each([
     ['one', 'TWO', '2 replicas are needed, and the row has only 1'],
     ['eu', 'QUORUM', 'no node keeps this row'],
