@@ -84,8 +84,7 @@ export class WatchedService {
   get unwell(): UnwellService | undefined {
     const now = monotonic()
     const { state, words } = this.health.standing(now)
-    this.absentSince =
-      this.health.isWell || state === 'draining' ? undefined : (this.absentSince ?? now)
+    this.absentSince = this.health.isWell ? undefined : (this.absentSince ?? now)
     return state === 'up' ? undefined : { id: this.service.id, state, words }
   }
 

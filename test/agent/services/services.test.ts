@@ -146,6 +146,17 @@ test('one that registers again has its whole time anew before it is forgotten', 
   expect(readServices(last('services'))).toEqual([])
 })
 
+test('one that drains is forgotten once it has ended, and not while it works', () => {
+  jest.useFakeTimers()
+  services.add('db', { name: 'db', port, heartbeat: 100, forget: 60 })
+  services.say('db', 'up', '')
+  services.say('db', 'draining', '')
+  jest.advanceTimersByTime(159_000)
+  expect(unwell()).toEqual(['db draining'])
+  jest.advanceTimersByTime(3000)
+  expect(readServices(last('services'))).toEqual([])
+})
+
 test('one that is well again is not forgotten while it is watched for a while', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 1000, forget: 60 })
