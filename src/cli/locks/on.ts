@@ -92,8 +92,15 @@ class OnEachHost {
   }
 }
 
+/** How locks are had and used. */
+interface Locking {
+  readonly acquire: typeof acquire
+  readonly runGuarded: typeof runGuarded
+}
+
 /** Runs the program for those events whose lock this process gets. */
-class OnOneHost {
+export class OnOneHost {
+  private readonly locking: Locking
   private readonly url: string
   private readonly context: CommandContext
   private readonly forget: () => void
@@ -107,7 +114,8 @@ class OnOneHost {
   private turn: Promise<unknown> = Promise.resolve()
   private child: Child | undefined
 
-  constructor(url: string, context: CommandContext) {
+  constructor(url: string, context: CommandContext, locking: Locking = { acquire, runGuarded }) {
+    this.locking = locking
     this.url = url
     this.context = context
     this.forget = context.onStop((signal) => {
@@ -134,8 +142,12 @@ class OnOneHost {
 
   /** Gets the lock of an event, runs the program, and keeps the lock until no other host waits for it. */
   private async settle(occasion: Occasion): Promise<void> {
+    const asked = performance.now()
     const lock = await this.lockFor(occasion)
     if (lock === undefined) return
+    // The event takes up a place for as long as at the host that runs it. Otherwise this host would be ahead of that one
+    // after AT_ONCE events, and release the locks of later ones while that one still waits for them.
+    if (lock === 'held') return pause(KEPT_MS - (performance.now() - asked), this.stopping.signal)
     const start = performance.now()
     try {
       const run = this.turn.then(() => this.run(occasion, lock))
@@ -148,11 +160,11 @@ class OnOneHost {
     }
   }
 
-  /** The lock of an event; undefined where another host has it, or it cannot be had. */
-  private async lockFor(occasion: Occasion): Promise<AgentLock | undefined> {
+  /** The lock of an event; 'held' where another host has it, undefined where it cannot be had. */
+  private async lockFor(occasion: Occasion): Promise<AgentLock | 'held' | undefined> {
     const words = eventWords(occasion.event)
     try {
-      return await acquire({
+      return await this.locking.acquire({
         url: this.url,
         name: lockNameOf(occasion),
         note: noteOf(occasion.job.command),
@@ -162,8 +174,11 @@ class OnOneHost {
       })
     } catch (thrown) {
       if (!(thrown instanceof CommandFailure)) throw thrown
-      if (thrown.code === 'lock.held') this.says(`${words}: left to another agent.`)
-      else if (!this.stopping.signal.aborted) this.says(`${words}: not run here. ${thrown.message}`)
+      if (thrown.code === 'lock.held') {
+        this.says(`${words}: left to another agent.`)
+        return 'held'
+      }
+      if (!this.stopping.signal.aborted) this.says(`${words}: not run here. ${thrown.message}`)
       return undefined
     }
   }
@@ -173,7 +188,7 @@ class OnOneHost {
     const { context, stopping } = this
     if (stopping.signal.aborted) return false
     const run = (): Promise<number> =>
-      runGuarded(lock, occasion.job, context, (child) => (this.child = child))
+      this.locking.runGuarded(lock, occasion.job, context, (child) => (this.child = child))
     const status = await runTold(occasion, run, context)
     this.child = undefined
     // A program that failed by itself would fail elsewhere too; one that was interrupted may not.
