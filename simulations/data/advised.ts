@@ -34,7 +34,7 @@ export class Advised {
   /** Follows the gravest finding whose advice was not taken yet. Once there is none, it begins anew. */
   async follow(): Promise<void> {
     const { world, taken } = this
-    const asked = world.live.find(({ node }) => node?.record !== undefined)
+    const asked = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
     if (asked === undefined) return
     if (this.operator?.at.node === undefined)
       this.operator = new Operator(
@@ -74,6 +74,10 @@ function typed(world: World, at: VirtualHost, argv: readonly string[]): string {
     const dead = members.find(({ name, liveness }) => name === called && liveness === 'down')
     const hostId = dead?.hostId ?? called
     world.tell(at, { kind: 'ban', hostId, as: 'left' })
+    return ''
+  }
+  if (command === 'cluster' && called === 'found') {
+    world.tell(at, { kind: 'found' })
     return ''
   }
   const wish = wishOf(world, at, argv.slice(1))

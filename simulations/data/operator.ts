@@ -51,13 +51,17 @@ export function tidyUp(world: World, record: RingRecord): void {
 /** Whether a majority is left of the voters, and of the replicas of each range in each datacenter. */
 export function isSalvageable(world: World, record: RingRecord): boolean {
   const stays = staying(world)
-  return groupsOf(record).every((group) => group.filter(stays).length >= majority(group.length))
+  return groupsOf(record, stays).every(
+    (group) => group.filter(stays).length >= majority(group.length),
+  )
 }
 
-function groupsOf(record: RingRecord): (readonly HostId[])[] {
+function groupsOf(record: RingRecord, stays: Stays): (readonly HostId[])[] {
   // A movement to a newcomer that is gone is turned back, if all agents are new enough for that.
   const isNeeded = (hostId: HostId): boolean =>
-    record.features < GIVING_UP_LEVEL || memberOf(record, hostId)?.state !== 'joining'
+    stays(hostId) ||
+    record.features < GIVING_UP_LEVEL ||
+    memberOf(record, hostId)?.state !== 'joining'
   const hasSome = ({ length }: readonly HostId[]): boolean => length > 0
   const groups: (readonly HostId[])[] = [votersOf(record).map(({ hostId }) => hostId)]
   for (const move of record.moves) {
