@@ -30,10 +30,14 @@ import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../base/service-router.js'
 import { Snapshots } from './copying/snapshots.js'
-import type { ServiceClock } from '../base/timers.js'
+import { Stop, type ServiceClock } from '../base/timers.js'
+import { ALL_ROWS } from './row.js'
 
 /** How long a hint waits for others before they go to the disk in one write. */
 export const HINTS_WAIT: Millis = 100
+
+/** Between two looks whether lost rows are back. */
+const REGAIN_LOOK: Millis = 1000
 
 export interface RowServicesParts {
   readonly sight: NodeSight
@@ -83,6 +87,8 @@ export class RowServices {
   private readonly catchUp: CatchUp
   /** Bounds the bytes a second that this node gives to others. */
   private readonly pace: Pace
+  /** Ends the latest `regain`. */
+  private regaining = new Stop()
 
   constructor(parts: RowServicesParts) {
     const { sight, stored, versions, hints, misses, rpc, settings, time } = parts
@@ -182,6 +188,35 @@ export class RowServices {
     else if (event.kind === 'member.up') this.repairer.returned(event.member.hostId)
   }
 
+  /**
+   * The disk has lost rows, nobody knows which. By its floors this node would call them deleted, and of two replicas the
+   * other would delete them too. So it gives up its floors, and is behind until rounds have raised all of them again.
+   *
+   * @returns false where this node stops before, or loses rows again
+   */
+  async regain(): Promise<boolean> {
+    const { versions, time } = this.parts
+    this.regaining.end()
+    const stop = (this.regaining = new Stop())
+    const waitFor = async (isDone: () => Promise<boolean>): Promise<void> => {
+      // A store that fails, as on a full disk, is asked again.
+      while (!stop.isOver && !(await isDone().catch(() => false)))
+        await time.sleep(REGAIN_LOOK, stop)
+    }
+    this.catchUp.lacks(true)
+    await waitFor(async () => {
+      await versions.bind([ALL_ROWS], ({ promise }) => ({ promise, floor: 0 }))
+      return true
+    })
+    this.repairer.hasten()
+    await waitFor(async () => {
+      await this.repairer.refresh()
+      return this.catchUp.provedTo > 0
+    })
+    if (!stop.isOver) this.catchUp.lacks(false)
+    return !stop.isOver
+  }
+
   /** @param rate bytes of copies a second, in and out; 0 for no limit */
   changePace(rate: number): void {
     this.mover.changePace(rate)
@@ -189,6 +224,7 @@ export class RowServices {
   }
 
   async close(): Promise<void> {
+    this.regaining.end()
     this.repairer.end()
     this.keyValue.close()
     this.mover.close()

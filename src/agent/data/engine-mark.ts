@@ -9,10 +9,12 @@ import { advise, type AdvisedStep } from '../../base/advice.js'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { ALL_KEYS, DamagedRow, type Storage } from '../../rows/storage.js'
+import { ALL_KEYS, DamagedRow, StorageError, type Storage } from '../../rows/storage.js'
 import { readShape, replaceFile } from '../disk/whole-file.js'
 import { OperatorError } from '../failure.js'
 import { keepOut } from './level-storage.js'
+import { valueIn } from './summed-storage.js'
+import type { Sentinel } from './watched-engine.js'
 
 const MARK = 'engine.json'
 /** The name of this file until the engine has the id too. */
@@ -39,6 +41,7 @@ export function engineMark(directory: string): Promise<Mark | undefined> {
  * Checks the id in the engine. At the first start it gives one to the directory and to the engine.
  *
  * @param anew what an operator does to get the rows from other replicas
+ * @returns the id
  * @throws {OperatorError} rows.missing, rows.other-engine
  */
 export async function checkEngine(
@@ -46,15 +49,15 @@ export async function checkEngine(
   storage: Storage,
   name: string,
   anew: readonly AdvisedStep[],
-): Promise<void> {
+): Promise<string> {
   const id = await idIn(storage)
   const mark = await engineMark(directory)
   if (mark !== undefined) {
     if (id === undefined) throw empty(name, anew)
     // The disk of the engine has damaged the id. Other replicas do not have it, so it is written again.
-    if (id === DAMAGED) return storage.write([{ key: KEY, value: Buffer.from(mark.id) }])
-    if (id !== mark.id) throw foreign(name)
-    return
+    if (id === DAMAGED) await storage.write([{ key: KEY, value: Buffer.from(mark.id) }])
+    else if (id !== mark.id) throw foreign(name)
+    return mark.id
   }
   const begun = await readShape(join(directory, BEGUN), Shape)
   if (id !== undefined ? id !== begun?.id : await holdsAny(storage)) throw foreign(name)
@@ -65,6 +68,27 @@ export async function checkEngine(
   await keepOut(directory)
   await storage.write([{ key: KEY, value: Buffer.from(fresh) }])
   await rename(join(directory, BEGUN), join(directory, MARK))
+  return fresh
+}
+
+/** The id as what an agent looks for while it runs: an engine in another process may be started anew at any time. */
+export function sentinelOf(id: string, name: string): Sentinel {
+  const trouble = (what: string): StorageError =>
+    new StorageError(
+      'damaged',
+      `The engine ${name} held the rows of this node, and ${what} now.`,
+      'Bring them back: the agent then continues by itself.',
+    )
+  return {
+    key: KEY,
+    objection: (stored) => {
+      if (stored === undefined) return trouble('is empty')
+      // An id that the disk has damaged says nothing of the rows.
+      const held = valueIn(KEY, stored, false)
+      const isOther = held !== undefined && Buffer.from(held).toString() !== id
+      return isOther ? trouble('holds those of another') : undefined
+    },
+  }
 }
 
 async function idIn(storage: Storage): Promise<string | undefined> {

@@ -9,7 +9,7 @@ import { storageError } from '../disk/level-file.js'
 import { PRIVATE_DIRECTORY } from '../disk/private-files.js'
 import { errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
-import { checkEngine, engineMark } from './engine-mark.js'
+import { checkEngine, engineMark, sentinelOf } from './engine-mark.js'
 import { EngineStorage } from './watched-engine.js'
 import { LevelStorage } from './level-storage.js'
 
@@ -32,6 +32,8 @@ export interface StorageOptions {
   readonly heard: (trouble: StorageError | undefined) => void
   /** See `EngineCare.onCut`. */
   readonly onCut?: () => void
+  /** See `LevelOptions.onLoss`. */
+  readonly onLoss?: (log: string) => Promise<void>
   /** What an operator does to get the rows from other replicas. */
   readonly anew: readonly AdvisedStep[]
 }
@@ -52,7 +54,8 @@ export async function openStorage(
     throw elsewhere(options, 'LevelDB', 'without --storage')
   const storage = await openEngine(options, engine)
   try {
-    await checkEngine(directory, storage, engine.name, anew)
+    const id = await checkEngine(directory, storage, engine.name, anew)
+    storage.guard(sentinelOf(id, engine.name))
     return storage
   } catch (error) {
     await storage.close()

@@ -28,6 +28,7 @@ import { BufferedHash } from './buffered-hash.js'
 import { openCopyLog } from './copy-log.js'
 import { NodeSight } from '../../rows/node-sight.js'
 import { LoadReport, reportCopies, reportRepair } from './fact-reports.js'
+import { LostRows } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage, type OpenEngine } from './open-storage.js'
 import { HINTS_WAIT, RowServices } from '../../rows/row-services.js'
@@ -56,7 +57,8 @@ export async function openData(
   const anew = startAnew(configuration, formerOf(node.record?.record, hostId))
   const sight = new NodeSight(node, hostId, dc)
   const time = (): number => sight.time(monotonic())
-  const onDisk = await openRows(configuration, storage, health, anew, time, say)
+  const lost = new LostRows(dataDir, say)
+  const onDisk = await openRows(configuration, storage, health, lost, anew, time, say)
   const { stored, wal, misses, hints, earlier } = onDisk
   const rpc = rpcOf(node, wires, cluster, address)
   wires.streams.share((socket, first) => rpc.claim(socket, first))
@@ -116,6 +118,7 @@ export async function openData(
       command = given
       findings = own
       if (earlier !== undefined) tellEarlier()
+      lost.begin(own, () => services.regain())
       health.begin(own, () => stored.probe())
       misses.connect(given)
       keyValue.mender.tell = (finding) => own.tell(finding)
@@ -150,6 +153,7 @@ async function openRows(
   { dataDir, dataReserve, storage: name }: Configuration,
   open: OpenEngine | undefined,
   { hear, cut }: RowsHealth,
+  { found: onLoss }: LostRows,
   anew: readonly AdvisedStep[],
   time: () => number,
   say: Log['say'],
@@ -159,7 +163,7 @@ async function openRows(
   try {
     const given = open && { name: name || 'of this program', open }
     const engine = given ?? (name === '' ? undefined : await engineFrom(name))
-    const kept = { directory: rowsIn(dataDir), reserve, anew, heard: hear, onCut: cut }
+    const kept = { directory: rowsIn(dataDir), reserve, anew, heard: hear, onCut: cut, onLoss }
     const stored = await openStorage(kept, engine)
     opened.push(stored)
     const warn = (text: string): void => say('warn', text)

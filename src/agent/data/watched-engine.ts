@@ -21,6 +21,7 @@ import { compareBytes } from '../../base/byte-order.js'
 import type { DiskReserve } from '../disk/free-room.js'
 import { bytesOf, isFull } from '../disk/level-file.js'
 import { errorText } from '../../base/thrown.js'
+import { monotonic } from '../system/clock.js'
 import { SummedStorage } from './summed-storage.js'
 
 /** The deadline of a call, in milliseconds. */
@@ -50,6 +51,16 @@ const NO_ROOM = /disk is full/i
 /** The key that a probe reads; any would do. */
 const PROBED = Uint8Array.of(0x21)
 
+/** An entry that an engine has as long as it holds the rows of this node. */
+export interface Sentinel {
+  readonly key: Uint8Array
+  /** Why the engine is of no use with this value under the key; undefined where it is. */
+  readonly objection: (stored: Uint8Array | undefined) => StorageError | undefined
+}
+
+/** Milliseconds for which a look at the sentinel counts: one for each row would double the calls. */
+const SENTINEL_HOLDS = 100
+
 export class WatchedEngine implements Engine {
   private readonly engine: Engine
   private readonly care: EngineCare
@@ -62,14 +73,27 @@ export class WatchedEngine implements Engine {
   /** Scans that broke off meanwhile, and may hold a cursor or a connection; bounded by those that were under way. */
   private readonly abandoned: AsyncIterator<unknown>[] = []
   private closed = false
+  private sentinel: Sentinel | undefined
+  /** The last look at the sentinel; undefined once the engine has failed, for it may come back as another. */
+  private looked: { readonly at: number; readonly done: Promise<void> } | undefined
 
   constructor(engine: Engine, care: EngineCare) {
     this.engine = engine
     this.care = care
   }
 
+  /** From now on no rows are read or written while the engine lacks this entry. */
+  guard(sentinel: Sentinel): void {
+    this.sentinel = sentinel
+  }
+
   async get(key: Uint8Array): Promise<Uint8Array | null | undefined> {
     this.check()
+    await this.confirm()
+    return this.read(key)
+  }
+
+  private read(key: Uint8Array): Promise<Uint8Array | null | undefined> {
     return this.answered(async () => {
       const value = await this.engine.get(key)
       if (value !== null && value !== undefined) checkBytes('get', value)
@@ -95,6 +119,8 @@ export class WatchedEngine implements Engine {
         last = batch.at(-1)?.key
         yield batch
       }
+      // Repair would take the rows that a scan lacks for deleted ones.
+      await this.confirm(0)
       // Rows that were written meanwhile are hardly as many as before.
       if (count > 0 && count === before) onCut?.()
       before = count
@@ -166,10 +192,23 @@ export class WatchedEngine implements Engine {
   /** Makes one change at a time, and reports the result to `heard`. */
   private async inTurn(work: () => Promise<void>): Promise<void> {
     this.check()
-    const done = this.last.then(work)
+    const done = this.last.then(() => this.confirm()).then(work)
     this.last = done.catch(() => undefined)
     await done
     this.care.heard?.(undefined)
+  }
+
+  /** @param holds the age from which a look is repeated @throws {StorageError} where the sentinel is gone */
+  private async confirm(holds = SENTINEL_HOLDS): Promise<void> {
+    const { sentinel } = this
+    if (sentinel === undefined) return
+    const ask = async (): Promise<void> => {
+      const objection = sentinel.objection((await this.read(sentinel.key)) ?? undefined)
+      if (objection !== undefined) throw this.heard(objection)
+    }
+    const at = monotonic()
+    if (this.looked === undefined || at - this.looked.at >= holds) this.looked = { at, done: ask() }
+    return this.looked.done
   }
 
   private async look(bytes: number): Promise<void> {
@@ -217,6 +256,7 @@ export class WatchedEngine implements Engine {
   }
 
   private heard(trouble: StorageError): StorageError {
+    this.looked = undefined
     if (!this.closed) this.care.heard?.(trouble)
     return trouble
   }
@@ -285,6 +325,10 @@ export class EngineStorage extends SummedStorage {
     const watched = new WatchedEngine(engine, care)
     super(watched)
     this.watched = watched
+  }
+
+  guard(sentinel: Sentinel): void {
+    this.watched.guard(sentinel)
   }
 
   probe(): Promise<void> {

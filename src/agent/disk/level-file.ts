@@ -10,7 +10,7 @@ import { StorageError, type Change } from '../../rows/storage.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { DiskReserve } from './free-room.js'
-import { damagedLog, lacksCurrent } from './log-check.js'
+import { damagedLog, lacksCurrent, zeroedLog } from './log-check.js'
 import { PRIVATE_DIRECTORY } from './private-files.js'
 import { PATIENCE } from './store.js'
 
@@ -31,6 +31,8 @@ export interface LevelOptions {
   readonly heard?: (trouble: StorageError | undefined) => void
   /** Milliseconds after which a disk that has not answered is told to `heard`, instead of PATIENCE. */
   readonly patience?: number
+  /** Told the name of a log in which zeros have destroyed acknowledged writes. LevelDB deletes it once this resolves. */
+  readonly onLoss?: (log: string) => Promise<void>
 }
 
 /** Bytes that stay free unless told otherwise: LevelDB compacts by writing new files before it deletes old ones. */
@@ -106,7 +108,7 @@ export class LevelFile {
   ): Promise<LevelFile> {
     const { writeBuffer = tuning.writeBufferSize } = options
     const tuned = { ...tuning, writeBufferSize: writeBuffer }
-    return new LevelFile(directory, options, tuned, await openLevel(directory, tuned))
+    return new LevelFile(directory, options, tuned, await openLevel(directory, tuned, options))
   }
 
   async read<T>(work: (level: LevelDatabase) => Promise<T>): Promise<T> {
@@ -199,7 +201,7 @@ export class LevelFile {
         (level) => level.close(),
         () => undefined,
       )
-      .then(() => openLevel(this.directory, this.tuning))
+      .then(() => openLevel(this.directory, this.tuning, this.options))
     this.current.catch(() => (this.lost = true))
   }
 
@@ -214,11 +216,17 @@ export class LevelFile {
   }
 }
 
-async function openLevel(directory: string, tuning: Tuning): Promise<LevelDatabase> {
+async function openLevel(
+  directory: string,
+  tuning: Tuning,
+  { onLoss }: LevelOptions,
+): Promise<LevelDatabase> {
   const ClassicLevel = await loadLevel()
   try {
     await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
     await checkFiles(directory)
+    const zeroed = onLoss && (await zeroedLog(directory))
+    if (zeroed !== undefined) await onLoss?.(zeroed)
     const level: LevelDatabase = new ClassicLevel(directory, {
       keyEncoding: 'view',
       valueEncoding: 'view',

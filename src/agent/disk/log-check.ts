@@ -17,6 +17,12 @@ export const KEEP_OUT = 'written-by-a-later-murmur.log'
 export const BLOCK = 32768
 export const HEADER = 7
 
+/** The types of LevelDB's format: a whole record, or a part of one that lies in several blocks. */
+export const FULL = 1
+export const FIRST = 2
+export const MIDDLE = 3
+export const LAST = 4
+
 /**
  * Whether a directory has files of a LevelDB and no `CURRENT`, which names the list of them: LevelDB would begin an
  * empty database there.
@@ -27,12 +33,24 @@ export async function lacksCurrent(directory: string): Promise<boolean> {
 }
 
 /** Name of the first damaged log in the directory, or undefined. */
-export async function damagedLog(directory: string): Promise<string | undefined> {
+export function damagedLog(directory: string): Promise<string | undefined> {
+  return firstLog(directory, (log) => !isWholeLog(log))
+}
+
+/** Name of the first log in the directory that has lost records to zeros, or undefined. */
+export function zeroedLog(directory: string): Promise<string | undefined> {
+  return firstLog(directory, hasHole)
+}
+
+async function firstLog(
+  directory: string,
+  isMeant: (log: Buffer) => boolean,
+): Promise<string | undefined> {
   const names = await readdir(directory).catch(() => [])
   for (const name of names.filter((one) => one.endsWith('.log') && one !== KEEP_OUT).sort()) {
     // One that is gone by now was compacted by the agent that holds the directory.
     const log = await readFile(join(directory, name)).catch(() => undefined)
-    if (log !== undefined && !isWholeLog(log)) return name
+    if (log !== undefined && isMeant(log)) return name
   }
   return undefined
 }
@@ -61,6 +79,48 @@ export function isWholeLog(log: Buffer): boolean {
     offset += HEADER + size
   }
   return true
+}
+
+/**
+ * Whether zeros stand in place of a header, and a later record begins behind them. LevelDB takes such zeros for unused room,
+ * and skips the rest of their block. Without a later record they may be a write that a loss of power has ended.
+ */
+function hasHole(log: Buffer): boolean {
+  for (let offset = firstZeros(log); offset < log.length; offset++) {
+    const type = log[offset + 6]
+    if ((type === FULL || type === FIRST) && pieceAt(log, offset) !== undefined) return true
+  }
+  return false
+}
+
+/** The offset of the first header that has neither a length nor a type; the length of the log where there is none. */
+function firstZeros(log: Buffer): number {
+  for (let offset = 0; offset + HEADER <= log.length;) {
+    const size = log.readUInt16LE(offset + 4)
+    if (size === 0 && log.readUInt8(offset + 6) === 0) return offset
+    offset += HEADER + size
+    const left = BLOCK - (offset % BLOCK)
+    if (left < HEADER) offset += left
+  }
+  return log.length
+}
+
+export interface LogPiece {
+  readonly type: number
+  readonly payload: Buffer
+}
+
+/**
+ * The piece that begins at an offset, if its checksum is right. It is looked for at every offset, because behind a
+ * refused write blocks do not begin at multiples of their size any more.
+ */
+export function pieceAt(log: Buffer, offset: number): LogPiece | undefined {
+  if (offset + HEADER > log.length) return undefined
+  const type = log.readUInt8(offset + 6)
+  const end = offset + HEADER + log.readUInt16LE(offset + 4)
+  if (type < FULL || type > LAST || end > log.length || end > offset + BLOCK) return undefined
+  const isWhole = checksumOf(log.subarray(offset + 6, end)) === log.readUInt32LE(offset)
+  return isWhole ? { type, payload: log.subarray(offset + HEADER, end) } : undefined
 }
 
 /**

@@ -10,7 +10,18 @@ import { StorageError } from '../../rows/storage.js'
 import { PRIVATE_DIRECTORY } from './private-files.js'
 import { StateDatabase } from './state-database.js'
 import { writeSynced } from './whole-file.js'
-import { BLOCK, checksumOf, endsEarlier, HEADER } from './log-check.js'
+import {
+  BLOCK,
+  checksumOf,
+  endsEarlier,
+  FIRST,
+  FULL,
+  HEADER,
+  LAST,
+  MIDDLE,
+  pieceAt,
+  type LogPiece,
+} from './log-check.js'
 
 /** The file that LevelDB locks. A hard link to it is the same lock: so the copy holds that of the state. */
 const LOCK = 'LOCK'
@@ -55,15 +66,7 @@ async function copyOf(state: string, trial: string, log: string): Promise<void> 
   if (names.includes(LOCK)) await link(join(state, LOCK), join(trial, LOCK))
 }
 
-/** The types of LevelDB's format: a whole record, or a part of one that lies in several blocks. */
-const FULL = 1
-const FIRST = 2
-const MIDDLE = 3
-const LAST = 4
-
-interface Piece {
-  readonly type: number
-  readonly payload: Buffer
+interface Piece extends LogPiece {
   /** Whether this piece comes right behind the one before, or with only padding between. */
   readonly follows: boolean
 }
@@ -86,19 +89,6 @@ export function withoutTorn(log: Buffer): Buffer | undefined {
     end = offset
   }
   return isCutShort(log, end) ? framed(recordsOf(pieces)) : undefined
-}
-
-/**
- * The piece that begins at an offset, if its checksum is right. It is looked for at every offset, because behind a
- * refused write blocks do not begin at multiples of their size any more.
- */
-function pieceAt(log: Buffer, offset: number): Omit<Piece, 'follows'> | undefined {
-  if (offset + HEADER > log.length) return undefined
-  const type = log.readUInt8(offset + 6)
-  const end = offset + HEADER + log.readUInt16LE(offset + 4)
-  if (type < FULL || type > LAST || end > log.length || end > offset + BLOCK) return undefined
-  const isWhole = checksumOf(log.subarray(offset + 6, end)) === log.readUInt32LE(offset)
-  return isWhole ? { type, payload: log.subarray(offset + HEADER, end) } : undefined
 }
 
 /** The end of a block that has no room for a header is filled with zeros. */

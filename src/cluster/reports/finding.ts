@@ -63,7 +63,7 @@ export const FINDINGS = {
   'replica.behind': 'a replica may lack rows that were written while it was away',
   'copies.unproved': 'the copies of a keyspace were not proved equal for a day',
   'rows.damaged': 'a node found damaged rows on its disk',
-  'rows.lost': 'a replica had lost rows that all replicas had',
+  'rows.lost': 'a replica had lost rows',
   'rows.old-disk': 'a replica came back with an earlier copy of its rows',
   'data.mixed': 'the members do not all keep rows in the same way',
 } as const
@@ -85,3 +85,6 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
   /** One sentence, with the evidence. */
   readonly what: string
 }
+
+/** The advice of `rows.lost`. */
+export const TEST_DISK = 'Test its disk, and whether the disk keeps what it reports as written.'

@@ -4,7 +4,7 @@
  * After a start the node is behind until every member that is up says that it has no hints for it. A member
  * that comes up is asked too, because it may have taken this node for down. So is one that tells of misses without
  * hints: the node is then behind until repair has proved its copies up to that time. Where its rows turn out to be an
- * older copy, such as a restored disk, it is behind until all of them were compared.
+ * older copy, such as a restored disk, or its disk has lost some, it is behind until all of them were compared.
  *
  * A node that is behind still answers. The other replicas have the writes that it lacks, and if it were silent,
  * no quorum could read while one more replica is down.
@@ -72,6 +72,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private readonly began: Millis
   /** Set where the rows here were found to be an older copy: up to then they have to be compared, in epoch milliseconds. */
   private earlier: Millis | undefined
+  private hasLost = false
 
   constructor(parts: CatchUpParts) {
     this.parts = parts
@@ -118,6 +119,13 @@ export class CatchUp implements Pick<Service, 'answer'> {
     this.tell(false)
     if (!this.asking) void this.askAll()
     return this.earlier
+  }
+
+  /** Takes note that the disk has lost rows, or that they are back. */
+  lacks(hasLost: boolean): void {
+    this.hasLost = hasLost
+    if (hasLost) this.tell(false)
+    if (!this.asking && this.generation > 0) void this.askAll()
   }
 
   /** Tells another node whether there are hints for it here. */
@@ -210,13 +218,13 @@ export class CatchUp implements Pick<Service, 'answer'> {
     )
   }
 
-  /** Whether the rows are an older copy that was not compared as a whole yet. */
+  /** Whether the rows are an older copy, or lack some, and were not compared as a whole yet. */
   private get isOutdated(): boolean {
-    return this.earlier !== undefined && this.provedTo < this.earlier
+    return this.hasLost || (this.earlier !== undefined && this.provedTo < this.earlier)
   }
 
   /** All rows that were written before this time are here. */
-  private get provedTo(): Millis {
+  get provedTo(): Millis {
     const { proving, sight, time } = this.parts
     const { proofs } = proving
     if (proofs.length > 0) return Math.min(...proofs.map(({ upTo }) => upTo ?? 0))

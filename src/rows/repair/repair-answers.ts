@@ -17,7 +17,7 @@ import { MarkCounts } from './mark-counts.js'
 import { objectionToRound } from './permit.js'
 import type { Question, RepairAnswer } from './question.js'
 import { addTo, outlineOf, Sketcher, type Outline, type Sketch } from './sketch.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
 import type { Pace } from '../pace.js'
 import type { Answering } from './repair-service.js'
 import type { WorkerClock } from '../../base/timers.js'
@@ -55,7 +55,7 @@ const LOST: Finding = {
   code: 'rows.lost',
   grave: false,
   what: 'it had lost rows that all replicas had, and gets them again',
-  ...advise('Test its disk, and whether the disk keeps what it reports as written.'),
+  ...advise(TEST_DISK),
 }
 
 export class RepairAnswers implements Answering {

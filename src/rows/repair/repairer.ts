@@ -191,7 +191,7 @@ export class Repairer implements Proving {
   }
 
   /** Reads the floors of the store, which rounds that other nodes lead raise too. */
-  private async refresh(): Promise<void> {
+  async refresh(): Promise<void> {
     // Where the store fails, `RowsHealth` reports it.
     this.bounds = await this.parts.versions.boundsNow().catch(() => this.bounds)
   }

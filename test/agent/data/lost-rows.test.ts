@@ -1,0 +1,74 @@
+/** How a store notices that rows are missing: by zeros in the log of LevelDB, or with an engine that is emptied. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { LevelStorage } from '../../../src/agent/data/level-storage.js'
+import { openStorage } from '../../../src/agent/data/open-storage.js'
+import { BLOCK } from '../../../src/agent/disk/log-check.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { ALL_ROWS } from '../../../src/rows/row.js'
+import { ALL_KEYS } from '../../../src/rows/storage.js'
+import { until } from '../../until.js'
+import { entriesOf, zero } from './zeroed-log.js'
+
+let base = ''
+
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'murmur-lost-'))
+})
+
+afterEach(() => rmSync(base, { recursive: true }))
+
+const lastBlock = (length: number): number => length - (length % BLOCK)
+
+test.each([
+  ['the first block', 1000, () => 0, 1],
+  ['the last block', 1000, lastBlock, 1],
+  // A loss of power may leave any page of a write unwritten, and nobody was told that it is done.
+  ['the last write', 3 * BLOCK, (length: number) => lastBlock(length) - BLOCK, 0],
+])('zeros in %s of the log, whose last row has %d bytes', async (_, last, at, times) => {
+  const storage = await LevelStorage.open(base)
+  for (let i = 0; i < 50; i++)
+    await storage.write([{ key: Uint8Array.of(i), value: Buffer.alloc(i < 49 ? 1000 : last, 1) }])
+  await storage.close()
+  zero(base, at)
+  const onLoss = jest.fn(() => Promise.resolve())
+  const again = await LevelStorage.open(base, { onLoss })
+  expect((await entriesOf(again, ALL_KEYS)).length).toBeLessThan(50)
+  await again.close()
+  expect(onLoss).toHaveBeenCalledTimes(times)
+})
+
+test('an engine that is emptied under an agent gives and takes no rows until they are back', async () => {
+  const engine = new MemoryStorage()
+  const heard = jest.fn()
+  const storage = await openStorage(
+    { directory: base, reserve: 0, heard, anew: [] },
+    { name: './own.mjs', open: () => engine },
+  )
+  const row = { key: Uint8Array.of(0x30), value: Uint8Array.of(1) }
+  await storage.write([row])
+  const backup = await entriesOf(engine, ALL_KEYS)
+  await engine.drop(ALL_KEYS)
+  const empty = { trouble: 'damaged', message: expect.stringContaining('is empty now') }
+  await expect(entriesOf(storage, ALL_ROWS)).rejects.toMatchObject(empty)
+  await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(empty)
+  await expect(storage.write([row])).rejects.toMatchObject(empty)
+  await storage.probe()
+  expect(heard).toHaveBeenLastCalledWith(expect.objectContaining(empty))
+  expect(await entriesOf(engine, ALL_KEYS)).toEqual([])
+
+  await engine.write(backup)
+  await storage.probe()
+  expect(heard).toHaveBeenLastCalledWith(undefined)
+  expect(await storage.get(row.key)).toEqual(row.value)
+
+  // Nobody scans, or writes.
+  await engine.drop(ALL_KEYS)
+  await until(async () => {
+    await storage.probe()
+    return heard.mock.lastCall?.[0] !== undefined
+  })
+  await storage.close()
+})
