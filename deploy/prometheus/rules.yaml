@@ -517,7 +517,7 @@ groups:
         for: 5m
         labels: *labels
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica had lost rows that all replicas had'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica had lost rows'
           runbook: docs/runbook.md#rowslost
           agents: '{{ $value }}'
 
