@@ -187,7 +187,7 @@ export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a ring of agents that keep nothing grants what somebody may still hold of the one before',
     file: 'cluster/locks/voter.ts',
-    right: `this.restsUntil = now + this.forgotten`,
+    right: `this.restsUntil = Math.max(this.restsUntil, now + this.forgotten)`,
     wrong: `this.restsUntil = now`,
   },
   {

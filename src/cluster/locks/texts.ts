@@ -531,5 +531,6 @@ function fateOf(
   // from before it, it would list this one too.
   const isSeen = changes.some((each) => tried.some((earlier) => isSame(each, earlier)))
   if (!isSeen && changes.length === CHANGES_MAX) return 'forgotten'
-  return at > triedIn ? 'not made' : 'open'
+  // Voters do not store that they have agreed on no text: only another text rules the change out.
+  return at > triedIn && value !== null ? 'not made' : 'open'
 }

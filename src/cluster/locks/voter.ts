@@ -372,6 +372,9 @@ export class Voter {
     this.offers.clear()
     this.turns.clear()
     this.endRest()
+    // This node may have missed the first committee, or have been restarted while that rested.
+    if (former === undefined && isCopied && !status.votes && this.members.isForgetful())
+      this.outlastForgotten(now)
     if (!sits) this.phase = 'away'
     else if (status.since === seats.since && status.votes) this.vote(now)
     else if (seats.began < seats.since) {
@@ -382,10 +385,15 @@ export class Voter {
       this.rest(TTL_MAX, now)
     } else {
       if (!this.members.isForgetful()) return this.settle()
-      this.registers.raise(this.ballotsBefore(now))
-      this.restsUntil = now + this.forgotten
+      this.outlastForgotten(now)
       this.rest(this.forgotten, now)
     }
+  }
+
+  /** An earlier ring, of which nobody knows any more, may have used ballots, and its sessions may still last. */
+  private outlastForgotten(now: Millis): void {
+    this.registers.raise(this.ballotsBefore(now))
+    this.restsUntil = Math.max(this.restsUntil, now + this.forgotten)
   }
 
   private rest(left: Millis, now: Millis): void {
@@ -839,7 +847,7 @@ export class Voter {
 interface Register {
   /** The highest ballot that was promised. */
   promised: number
-  /** Who asked for it; undefined after a restart, and where it came with an acceptance. */
+  /** Who asked for it; undefined after a restart, and where it came with an acceptance or a copy. */
   to?: Asker | undefined
   /** The ballot in which the value was accepted. */
   at: number
@@ -895,8 +903,10 @@ export class Registers {
   merge({ name, promised, at, value }: CopiedRegister): void {
     this.highest = Math.max(this.highest, promised)
     const found = this.find(name)
-    if (found !== undefined && at <= found.at) found.promised = Math.max(promised, found.promised)
-    else this.keep(name, { promised: Math.max(promised, found?.promised ?? this.floor), at, value })
+    const later = found !== undefined && at <= found.at ? found : { at, value }
+    // Whom this voter has promised a ballot is dropped: the other one may have promised its own to somebody else.
+    const higher = Math.max(promised, found?.promised ?? this.floor)
+    this.keep(name, { promised: higher, at: later.at, value: later.value })
   }
 
   /** Counts all ballots up to this one as promised: other voters may have promised them. */

@@ -142,3 +142,21 @@ test('a lock is free again of which one voter has missed the return, and the oth
   const asked = world.now
   expect(stage.granted(stage.ask('n3', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
 })
+
+test('a ring of agents that keep nothing rests also where a voter begins with the second committee', () => {
+  const stage = new Stage(5, 3)
+  const { world } = stage
+  const { token } = stage.granted(stage.ask('n5', 'doc'))
+  const founders = world.hosts.slice(0, 4)
+  for (const host of founders) world.crash(host)
+  world.foundAnew(founders, 3)
+  for (const host of founders) world.start(host)
+  world.committees.change(world.idsOf(['n1', 'n2', 'n4']))
+  world.announce()
+  world.run(100)
+  world.crash(stage.host('n3'))
+  world.start(stage.host('n3'))
+  const next = stage.granted(stage.ask('n4', 'doc'), 2 * TTL)
+  expect(stage.told('lock.lost', 1)[0]?.at).toBeLessThan(next.at)
+  expect(next.token).toBeGreaterThan(token)
+})

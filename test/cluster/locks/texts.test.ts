@@ -43,6 +43,12 @@ class TextStage extends Stage {
     return answer
   }
 
+  /** From now on only agents of one group reach each other. @param groups names, with spaces between */
+  link(...groups: readonly string[]): void {
+    this.world.network.passes = (from, to) =>
+      groups.some((group) => group.includes(from.name) && group.includes(to.name))
+  }
+
   read(by: string): EventOf<'lock.text'> {
     return this.text(by, { kind: 'lock.read', seen: 0, waits: false })
   }
@@ -187,4 +193,73 @@ test('more agents than a text remembers change it at once, and each is told whet
   world.until(() => !answers().includes(undefined), 10_000, 10)
   const said = answers().map((each) => (each?.kind === 'lock.text' ? each.made : each?.why))
   expect(said.sort()).toEqual([...names.slice(1).map(() => false), true])
+})
+
+test('a first change that one voter has does not count as failed because the others agree on no text, which they forget', () => {
+  const stage = new TextStage(5, 3, { ttl: 300, usualTtl: 300 })
+  const { world } = stage
+  const [first, ...others] = world.committees.newest.voters.map((id) =>
+    known(
+      world.hosts.find(({ hostId }) => hostId === id),
+      'a voter',
+    ),
+  )
+  const [writer, rival] = [stage.host('n4'), stage.host('n5')]
+  world.network.onSent = ({ bytes }) => {
+    if (Buffer.from(bytes).includes('first text'))
+      world.network.passes = (from, to) => from !== writer || to === first
+  }
+  const writes = stage.begin('n4', { kind: 'lock.write', after: 0, text: 'first text' })
+  world.run(1100)
+  world.network.onSent = undefined
+  // The rival has the turn at the first voter, does not hear it, and finds no text at the others.
+  world.network.passes = (from, to) => from !== writer && (from !== first || to !== rival)
+  const looks = stage.begin('n5', { kind: 'lock.write', after: 1000, text: 'other' })
+  world.run(20)
+  world.network.passes = (from, to) => from !== writer && from !== first && to !== first
+  world.until(() => stage.answer(looks) !== undefined, 1000, 1)
+  world.crash(rival)
+  world.network.passes = () => true
+  world.until(() => stage.answer(writes) !== undefined, 3000, 1)
+  for (const voter of others) {
+    world.crash(voter)
+    world.start(voter)
+  }
+  world.run(500)
+  world.network.passes = (from) => from !== others[0]
+  expect(stage.answer(writes)).toMatchObject({ made: stage.read('n4').text === 'first text' })
+})
+
+test('a ballot that former voters have promised to one agent is not promised to another by a voter that stays', () => {
+  const stage = new TextStage(6, 3)
+  const { world } = stage
+  const seat = (...names: readonly string[]): void => {
+    world.committees.change(world.idsOf(names))
+    world.announce()
+    world.run(2000)
+    for (const { hostId, node } of world.hosts)
+      if (world.committees.hear(hostId, node?.locks.copied ?? 0)) world.announce()
+  }
+  const giveUp = (by: string, text: string): void => {
+    stage.begin(by, { kind: 'lock.write', after: token, text })
+    world.run(7000)
+  }
+  const { token } = stage.write('n6', 0, 'one')
+  for (const by of ['n4', 'n5']) stage.read(by)
+  stage.link('n4 n1', 'n5 n2')
+  for (const by of ['n4', 'n5']) giveUp(by, 'unheard')
+  stage.link('n5 n2 n3')
+  world.network.onSent = ({ bytes }) => {
+    if (Buffer.from(bytes).includes('given up')) stage.link('n5 n3')
+  }
+  giveUp('n5', 'given up')
+  world.network.onSent = undefined
+  world.crash(stage.host('n3'))
+  stage.link('n1 n2 n3 n4')
+  seat('n1')
+  expect(stage.write('n4', token, 'two')).toMatchObject({ made: true })
+  seat('n1', 'n2', 'n3')
+  world.start(stage.host('n3'))
+  world.run(5000)
+  expect(stage.read('n3').text).toBe('two')
 })
