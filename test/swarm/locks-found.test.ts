@@ -50,7 +50,7 @@ test('nobody is served once the only voter has noticed that its disk is an old c
     ],
     trouble: 4550,
   }
-  const { violations, counts } = runLocks(scenario, 47)
+  const { violations, counts } = runLocks(scenario, 11)
   expect(violations).toEqual([])
   expect(counts['voters muted']).toBe(1)
 })

@@ -95,7 +95,10 @@ interface Attempt {
   note: string
   /** The token of the grant that is given back, with all earlier ones of this agent; null: a lock is taken. */
   readonly returns: number | null
-  /** paused: the agent has no valid session to hold the lock under. */
+  /**
+   * wait: for the end of another grant, or, where there seems to be nothing to give back, for further answers. paused: the agent
+   * has no valid session to hold the lock under.
+   */
   phase: 'prepare' | 'accept' | 'wait' | 'paused'
   ballot: number
   /** Whether the lock is known to be free: voters that still see a holder are to promise as well. */
@@ -404,6 +407,10 @@ export class Claims {
     if (answer.kind === 'state' && phase === 'prepare') {
       states.set(from, answer)
       if (states.size >= this.needed) this.judge(attempt, now)
+    } else if (answer.kind === 'state' && phase === 'wait' && this.mayLearnMore(attempt)) {
+      states.set(from, answer)
+      attempt.phase = 'prepare'
+      this.judge(attempt, now)
     } else if (answer.kind === 'accepted' && phase === 'accept') {
       accepted.add(from)
       if (accepted.size === this.needed) this.decided(attempt, answer.wanted, now)
@@ -419,9 +426,13 @@ export class Claims {
     attempt.unanswered = 0
     const { returns } = attempt
     const states = [...attempt.states.values()]
-    const { value } = states.reduce((best, each) => (each.at > best.at ? each : best))
+    const { value } = latestOf(states)
     if (!this.mayChange(attempt, value, states)) {
-      if (returns !== null) return this.returned(attempt, 0)
+      if (returns !== null) {
+        if (this.mayLearnMore(attempt)) attempt.phase = 'wait'
+        else this.returned(attempt, 0)
+        return
+      }
       this.wait(attempt, value, now)
       const isEnding = states.some((state) => state.closed && state.value.token === value.token)
       if (isEnding && value.holder !== null) this.holders.hurry(value.holder.session, now)
@@ -436,6 +447,17 @@ export class Claims {
     } else if (promised + this.voters.length - states.length < this.needed)
       this.backOff(attempt, now)
     else this.hurry(attempt, now)
+  }
+
+  /**
+   * Whether answers beyond the first majority count: no majority has the latest value, and some voter has not answered. Voters
+   * may have missed the returns of different grants. Who waits and who is asked for the lock have to see the same one then.
+   */
+  private mayLearnMore(attempt: Attempt): boolean {
+    const states = [...attempt.states.values()]
+    const { at } = latestOf(states)
+    const agreeing = states.filter((state) => state.at === at).length
+    return agreeing < this.needed && states.length < this.voters.length
   }
 
   /** Whether the lock is free to be taken, or still this agent's to be given back. */
@@ -531,6 +553,7 @@ export class Claims {
 
   private again(attempt: Attempt, now: Millis): void {
     const { phase, states, accepted, outranked } = attempt
+    if (phase === 'wait' && attempt.returns !== null) return this.returned(attempt, 0)
     const heard = phase === 'prepare' ? states.size : accepted.size + outranked.size
     const isLost = attempt.ballot !== 0 && phase !== 'wait' && heard < this.needed
     if (isLost) attempt.late++
@@ -743,6 +766,10 @@ export class Claims {
       this.outbox.event({ kind: 'lock.waiting', claim: caller.claim, name, why, value })
     }
   }
+}
+
+function latestOf(states: readonly State[]): State {
+  return states.reduce((best, each) => (each.at > best.at ? each : best))
 }
 
 /** Stops the ballots of an attempt until the agent has a valid session. */

@@ -5,7 +5,7 @@
  * - To read, the agent asks the voters what their registers say, and each answers once its disk has that.
  *   What a majority has from one ballot is the text, for it was the newest that stood when the first of
  *   them answered. Where no majority has the same a change is under way; if that goes on for a few looks,
- *   a ballot of this agent completes it.
+ *   a ballot of this agent completes it. A ballot also decides on a text that new voters have only copied.
  * - To wait for a change, the agent names the text that it knows, and voters answer only once they have
  *   another.
  * - To change, the agent proposes another text in place of the one whose token its caller has seen.
@@ -265,7 +265,10 @@ export class Texts {
       reading.endsAt = now + LIMIT
       reading.askAt = this.soon(now)
     }
-    const said = [...answers.values()]
+    // A text without a ballot is one that its voter has inherited.
+    const said = [...answers.values()].filter(
+      ({ at, value }) => at > 0 || (value?.token ?? reading.seen) === 0,
+    )
     const found = said.find(({ at }) => said.filter((each) => each.at === at).length >= this.needed)
     if (found !== undefined && found.at >= reading.floor)
       this.answer(reading, found.at, found.value, now)
@@ -481,7 +484,6 @@ export class Texts {
       if (reading.name !== name || now >= reading.waitsUntil || reading.seen === token) continue
       // Before a read that came after the proposal, another agent may have changed the text again.
       if (reading.beganAt <= writing.proposedAt) this.answer(reading, ballot, proposed, now)
-      else this.ask(reading, now)
     }
     this.end(writing, now)
   }
@@ -509,6 +511,10 @@ export class Texts {
     const writings = known(this.writings.get(writing.name), 'the changes of a text')
     const place = writings.indexOf(writing)
     writings.splice(place, 1)
+    // A voter keeps one question of each agent that waits for a change. That of `watch` takes its place, and a change of that
+    // agent ends it.
+    for (const reading of this.readings.values())
+      if (reading.name === writing.name && now < reading.waitsUntil) this.ask(reading, now)
     const [next] = writings
     if (next === undefined) this.writings.delete(writing.name)
     else if (place === 0) this.begin(next, now)

@@ -20,7 +20,7 @@ import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { countFirst } from '../../base/place.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { EPHEMERAL_LEVEL } from '../record/features.js'
+import { EPHEMERAL_LEVEL, INHERITED_LEVEL } from '../record/features.js'
 import { bytesOf } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
 import type { ListedLock, VoterSight } from './lock-event.js'
@@ -236,6 +236,11 @@ export class Voter {
   private readonly turns = new TextTurns()
   /** Texts that the disk may not have yet, with the ballot that it writes, or 0; bounded by the texts. */
   private readonly unstored = new Map<string, number>()
+  /**
+   * Texts that may be from a ballot of an earlier committee; bounded by the texts. Most voters may have copied one that was never
+   * chosen, while another voter has that of a later ballot: so readers are not told its ballot, and let a new one decide.
+   */
+  private inherited = new Set<string>()
 
   /** How far each other voter is copied; bounded by the voters of two committees. */
   private readonly sources = new Map<HostId, Source>()
@@ -459,6 +464,9 @@ export class Voter {
     this.restsUntil = 0
     this.endCopying()
     this.sessions = new Sessions(this.members, now, this.sessions.refusals)
+    const { began = 0, since = 0 } = this.seats ?? {}
+    const names = began < since ? this.registers.heldNames() : []
+    this.inherited = new Set(names.filter((name) => name < FIRST_LOCK_NAME))
   }
 
   // ---- Copying the registers from one committee to the next ----
@@ -611,6 +619,7 @@ export class Voter {
     const isBelowCeiling = this.isBelowCeiling(ballot + 1)
     if (isKept(value)) {
       if (value.kept !== undefined) this.unstored.set(name, ballot)
+      this.inherited.delete(name)
       this.queues.leave(name, to)
       this.offers.delete(name)
       replies.writes.push(registerWrite(name, this.registers.get(name)))
@@ -636,7 +645,8 @@ export class Voter {
 
   private read(to: HostId, asked: BodyOf<'read'>): void {
     const { life, query, name, seen, waits } = asked
-    const { at, value } = this.registers.get(name)
+    const { at: ballot, value } = this.registers.get(name)
+    const at = this.features >= INHERITED_LEVEL && this.inherited.has(name) ? 0 : ballot
     // A text that is not on disk yet could be undone by a restart: the answer waits.
     const stored = !this.unstored.has(name)
     if (stored && (!waits || value.token > seen)) {

@@ -53,6 +53,8 @@ export const QUICK_TOKENS_LEVEL = 4
 export const MOMENTS_LEVEL = 4
 /** From this level on every node puts together what voters of the locks send in fragments. */
 export const FRAGMENTS_LEVEL = 4
+/** From this level on a text that voters have from an earlier committee is read only after a ballot of the present one. */
+export const INHERITED_LEVEL = 4
 /** From this level on nodes tell what to do about their own findings as values too, not as text alone. */
 export const STEPS_LEVEL = 4
 /** From this level on the parts of a shared group are divided evenly, whatever the tokens of the ring. */

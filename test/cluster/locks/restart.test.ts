@@ -143,6 +143,40 @@ test('a lock is free again of which one voter has missed the return, and the oth
   expect(stage.granted(stage.ask('n3', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
 })
 
+test.each(['n6', 'n7'])(
+  'a lock is free again of which two voters have missed the returns of different grants, the later one to %s',
+  (later) => {
+    const stage = new Stage(7, 5)
+    const { world } = stage
+    for (const by of ['n6', 'n7']) stage.granted(stage.ask(by, `leader ${by}`))
+    for (const [by, away] of [
+      ['n6', 'n4'],
+      [later, 'n5'],
+    ] as const) {
+      const held = stage.ask(by, 'doc')
+      stage.granted(held)
+      world.run(100)
+      world.crash(stage.host(away))
+      stage.release(by, held)
+      world.run(2000)
+    }
+    for (const name of ['n4', 'n5', 'n1', 'n2', 'n3']) {
+      world.crash(stage.host(name))
+      world.start(stage.host(name))
+      world.run(TTL / 2)
+    }
+    // Whoever waits hears of the earlier grant first, and each former holder of the grant that it is not asked for.
+    for (const [from, to, by] of [
+      [['n5'], ['n4', 'n7'], 40],
+      [['n2', 'n3', 'n4'], ['n6'], 20],
+      [['n2', 'n3'], ['n7'], 20],
+    ] as const)
+      disturb(world, { kind: 'lag', from, to, by, span: 10 * TTL }, (host) => world.start(host))
+    const asked = world.now
+    expect(stage.granted(stage.ask('n4', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
+  },
+)
+
 test('a ring of agents that keep nothing rests also where a voter begins with the second committee', () => {
   const stage = new Stage(5, 3)
   const { world } = stage

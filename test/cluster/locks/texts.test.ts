@@ -195,6 +195,50 @@ test('more agents than a text remembers change it at once, and each is told whet
   expect(said.sort()).toEqual([...names.slice(1).map(() => false), true])
 })
 
+test('a change that most new voters have copied from one former voter is not read, and then undone', () => {
+  const stage = new TextStage(8, 3)
+  const { world } = stage
+  const { token } = stage.write('n7', 0, 'one')
+  world.run(100)
+  // Two writers each reach one voter with their change, and give up.
+  stage.link('n7 n1')
+  stage.begin('n7', { kind: 'lock.write', after: token, text: 'lower' })
+  world.run(7000)
+  stage.link('n8 n2 n3')
+  world.network.onSent = ({ bytes }) => {
+    if (Buffer.from(bytes).includes('higher')) stage.link('n8 n2')
+  }
+  stage.begin('n8', { kind: 'lock.write', after: token, text: 'higher' })
+  world.run(7000)
+  world.network.onSent = undefined
+  stage.link('n4 n5 n1 n3', 'n6 n2 n3')
+  world.committees.change(world.idsOf(['n4', 'n5', 'n6']))
+  world.announce()
+  world.run(2000)
+  stage.link('n7 n4 n5')
+  const seen = stage.read('n7')
+  stage.link('n8 n5 n6')
+  expect(stage.read('n8')).toMatchObject({ token: seen.token, text: seen.text })
+})
+
+test('who waits for a change is told of it at once, though a write of its agent has lost a race meanwhile', () => {
+  const stage = new TextStage(5, 3)
+  const { world } = stage
+  const { token } = stage.write('n1', 0, 'one')
+  world.run(100)
+  const waits = stage.begin('n5', { kind: 'lock.read', seen: token, waits: true })
+  world.run(100)
+  const first = stage.begin('n4', { kind: 'lock.write', after: token, text: 'two' })
+  world.run(0.5)
+  const second = stage.begin('n5', { kind: 'lock.write', after: token, text: 'other' })
+  world.run(1000)
+  expect([first, second].map((query) => stage.answer(query))).toMatchObject([
+    { made: true },
+    { made: false },
+  ])
+  expect(stage.answer(waits)).toMatchObject({ text: 'two' })
+})
+
 test('a first change that one voter has does not count as failed because the others agree on no text, which they forget', () => {
   const stage = new TextStage(5, 3, { ttl: 300, usualTtl: 300 })
   const { world } = stage
