@@ -261,6 +261,7 @@ test('a name service that hangs holds up no seed that is known without it', asyn
   const list = new SeedLookup({
     seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],
     isSelf: (address) => address === '10.0.0.9:7946',
+    sendsTo: () => true,
     resolver: {
       addresses: (host) =>
         host === 'seed.example' ? new Promise(() => undefined) : Promise.resolve([host]),
