@@ -36,7 +36,7 @@ export const clusterSettings = {
     min: 1.01,
     max: 10,
     fraction: true,
-    why: 'A pass begins if the fullest node holds more than this times the mean of its rack.',
+    why: 'A pass begins if the fullest node holds more than this times the mean of its rack. It levels to 1.05, so less acts as 1.05.',
   },
   rebalanceGain: {
     kind: 'number',

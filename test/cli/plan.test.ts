@@ -163,3 +163,9 @@ describe('plan', () => {
     },
   )
 })
+
+test('a change is planned alike however the path of the topology is spelt', async () => {
+  const planned = (path: string): Promise<string> =>
+    call('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
+  expect(await planned('./ring.json')).toBe(await planned('ring.json'))
+})

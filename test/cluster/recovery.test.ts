@@ -1,7 +1,11 @@
 /** After a majority is lost: what the survivors go on with, and what they must not. */
 import { describe, expect, test } from '@jest/globals'
 import { givenUp, mayAdopt, recoverRing } from '../../src/cluster/changes/recovery.js'
+import { intentOf } from '../../src/cluster/intent.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
+import { footprintOf } from '../../src/cluster/plan/footprint.js'
+import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
+import { UNBLOCKING_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { clusterIdOf, votersOf } from '../../src/cluster/record/record.js'
 import {
@@ -125,4 +129,18 @@ describe('it is refused, with the next step,', () => {
     expect(mayAdopt(later, made, idOf('n2'))?.why).toBe('this node holds epoch 3 already')
     expect(mayAdopt(made, made, idOf('n2'))?.why).toMatch(/generation 1, the record of 1/)
   })
+})
+
+test('of two survivors that are removed at once none is to copy, whichever request was heard first', () => {
+  const all = Array.from({ length: 11 }, (_, i) => newcomer(`n${i + 1}`, 8, UNBLOCKING_LEVEL))
+  const made = recovered(withKeyspace(firstRecord(all, 0)), 'n1', 'n2', 'n3', 'n4', 'n5')
+  const intents = ['n4', 'n5'].map((name, i) => {
+    const wish = { kind: 'remove', hostIds: ids(name), loseData: true } as const
+    return intentOf(idOf('n1'), made.record.epoch, i, wish)
+  })
+  plan(made, { ...NO_INPUTS, intents: intents.slice(1) })
+  const both = plan(made, { ...NO_INPUTS, intents })
+  const { record } = both.kind === 'next' ? both : made
+  const targets = record.moves.map((move) => footprintOf(record, move).targets)
+  expect(targets).toEqual([ids('n1', 'n2', 'n3')])
 })

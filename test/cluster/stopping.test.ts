@@ -118,9 +118,19 @@ test('not while another voter on locks has just come back, and answers nobody ye
   expect([found(19_000, 60_000), found(21_000, 60_000)]).toEqual([['locks.frozen'], []])
 })
 
+test('not while new voters on locks have to copy them from it', () => {
+  const sealed = founders(...names)
+  const voters = ['n1', 'n2', 'n3'].map(idOf)
+  const found = (before: readonly string[]): string[] => {
+    const locks = { since: 2, voters, before, began: 1, resets: 0 }
+    return codes({ ...sealed, record: { ...sealed.record, locks } })
+  }
+  expect([found([idOf('n1')]), found([idOf('n2')]), found([])]).toEqual([['locks.frozen'], [], []])
+})
+
 test('not while no other instance of a service is up, where there are more', () => {
   const web = { id: 'web', name: 'web', host: '10.0.0.1', port: 80, tags: [], texts: [] }
-  const seen = (...states: readonly ('up' | 'failing' | '')[]): string[] => {
+  const seen = (...states: readonly ('up' | 'failing' | 'drained' | '')[]): string[] => {
     const [view, ring] = seenOf(founders('n1', 'n2', 'n3'))
     const members = view.members.map((member, i) => {
       const state = states[i] ?? ''
@@ -129,12 +139,14 @@ test('not while no other instance of a service is up, where there are more', () 
         { key: SERVICES_FACT, version: 1, value: servicesBytes(state === '' ? [] : [web]) },
         { key: UNWELL_FACT, version: 1, value: unwellBytes(unwell) },
       ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
-      return { ...member, address: '10.0.0.1:7946', facts }
+      const stopped = state === 'drained' && ({ liveness: 'down', gone: 'left' } as const)
+      return { ...member, address: '10.0.0.1:7946', facts, ...stopped }
     })
     return objectionsTo({ ...view, members }, ring).map(({ what }) => what)
   }
   expect(seen('up', 'up')).toEqual([])
   expect(seen('up', 'failing')).toEqual(['no other web is up: look at n2'])
+  expect(seen('up', 'drained')).toContain('no other web is up: look at n2')
   expect(seen('failing', 'up')).toEqual([])
   expect(seen('up')).toEqual([])
 })
@@ -189,6 +201,9 @@ test('says how many more may fail, and who is needed when none may', () => {
   }
   expect(reserve(founders(...names))).toEqual({ mayFail: 2, needed: [] })
   expect(reserve(five)).toEqual({ mayFail: 1, needed: [] })
+  // A write needs a majority of the new replicas too.
+  const joining = after(five, [{ kind: 'join', who: newcomer('n6') }])
+  expect([reserve(joining).mayFail, reserve(joining, { n6: 'down' }).mayFail]).toEqual([1, 0])
   // Each rack has a copy of everything, so beside n2 n1 is not missed.
   const racks = ['a', 'b', 'c'].flatMap((rack, i) => [
     `n${2 * i + 1}@dc1/${rack}`,

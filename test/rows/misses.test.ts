@@ -111,6 +111,18 @@ test('the doctor names each replica once, whoever knows of it', () => {
   expect(dataDangers(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
 })
 
+test('the word of a coordinator that was stopped in order counts for as long as it is a member', () => {
+  const known = misses()
+  known.missedWhileDown(n3, shop, NOW)
+  const found = (name: string): string[] => {
+    const view = viewOf(known.all)
+    const stopped = { hostId: idOf(name), liveness: 'down', gone: 'left' } as const
+    const members = view.members.map((each) => ({ ...each, ...stopped }))
+    return dataDangers(four.record, NOBODY, { ...view, members }, NOW).map(({ code }) => code)
+  }
+  expect([found('n1'), found('n9')]).toEqual([['replica.behind'], []])
+})
+
 test('junk that somebody tells is nobody', () => {
   const facts = [{ key: MISSED_FACT, version: 1, value: Uint8Array.of(9, 1, 2) }]
   const view = { members: [{ gone: null, facts }] } as unknown as GossipView

@@ -68,7 +68,7 @@ function scraped(sources: ApiSources): Registry {
   gauge(
     'replica_behind_seconds{node,host_id}',
     'For how long a replica was away that may lack rows written meanwhile; absent if it lacks none.',
-    missedIn(view, wallTime()).map(({ hostId, away }) => {
+    missedIn(view, wallTime(), sources.record()?.record).map(({ hostId, away }) => {
       const node = view.members.find((member) => member.hostId === hostId)?.name ?? hostId
       return [{ node, host_id: hostId }, away / 1000]
     }),

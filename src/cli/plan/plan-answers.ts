@@ -2,7 +2,7 @@
 import { sentence } from '../../base/sentence.js'
 import { isTooDeep, TOO_DEEP } from '../../base/json.js'
 import { allShown, shown } from '../../base/shown.js'
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { errorText } from '../../base/thrown.js'
 import { groupsOf, imbalanceOf } from '../../ring/ownership.js'
 import { pageOf, type Sizes } from '../../ring/page.js'
@@ -78,7 +78,7 @@ export async function planChanges(
 
 /** @throws {CommandFailure} where a change cannot be made */
 function planned(from: Topology, changes: readonly WhatIf[], { topology }: PlanOptions): Plan {
-  const found = planChange(from, changes, topology)
+  const found = planChange(from, changes, basename(topology))
   if (found.kind === 'refused') throw wrongUse(sentence(found.says))
   return found.plan
 }

@@ -38,7 +38,7 @@ interface Measured {
 }
 
 /**
- * Footprints by list of members, then by id of the movement. A plan and the records that follow it
+ * Footprints by list of members, then by id and nodes of the movement. A plan and the records that follow it
  * share the list of members, and so the footprints.
  */
 const footprints = new WeakMap<RingRecord['members'], Map<string, Measured>>()
@@ -47,10 +47,12 @@ export function footprintOf(record: RingRecord, move: Move): Footprint {
   const { members, keyspaces, features } = record
   const all = footprints.get(members) ?? new Map<string, Measured>()
   footprints.set(members, all)
-  const held = all.get(move.id)
+  // A removal may take in the nodes of another one, so two plans can give one id different nodes.
+  const key = `${move.id} ${move.nodes.join()}`
+  const held = all.get(key)
   if (held?.keyspaces === keyspaces && held.features === features) return held.footprint
   const footprint = measure(record, move)
-  all.set(move.id, { keyspaces, features, footprint })
+  all.set(key, { keyspaces, features, footprint })
   return footprint
 }
 

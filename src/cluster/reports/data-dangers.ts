@@ -5,13 +5,14 @@ import { natural } from '../../base/natural.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { imbalanceOf } from '../../ring/ownership.js'
-import { eachLacking, placed } from '../../ring/placement.js'
+import { eachLacking, placed, type Placement } from '../../ring/placement.js'
 import { DEFAULT_BAR } from '../../ring/rebalance.js'
 import { settingsIn } from '../cluster-settings.js'
 import type { Away } from './away.js'
 import type { Finding } from './finding.js'
 import { mending } from './renewing.js'
 import { missedIn } from './missed-fact.js'
+import { placementsOf } from '../plan/footprint.js'
 import { allocationOf, copiesOf, ringOf } from '../plan/layout.js'
 import { isKept } from '../changes/requests.js'
 import { passOver } from '../plan/rebalancing.js'
@@ -43,17 +44,19 @@ const COPIED: AdvisedStep = {
 function copies(record: RingRecord, away: Away): Finding[] {
   const { down, refusing } = away
   const refuse = new Set([...refusing].filter((hostId) => !down.has(hostId)))
-  return record.keyspaces.flatMap(({ name, replication }): Finding[] => {
-    const placement = placed(ringOf(record), replication)
-    let [missing, lost] = [0, 0]
-    eachLacking(placement, new Set([...down, ...refuse]), (_, able) => {
-      missing++
-      if (able < majority(placement.width)) lost++
-    })
+  const absent = new Set([...down, ...refuse])
+  if (absent.size === 0) return []
+  return record.keyspaces.flatMap((keyspace): Finding[] => {
+    const { name, replication } = keyspace
+    const now = shortIn(placed(ringOf(record), replication), absent)
+    // While a range moves, requests need a majority of its new replicas too.
+    const coming = record.moves.map((move) =>
+      shortIn(placementsOf(record, move, keyspace)[1], absent),
+    )
+    const { all, missing, lost } = [now, ...coming].find((each) => each.lost > 0) ?? now
     if (missing === 0) return []
     const [step = COPIED, ...more] = mending(record, away)
     const advice = advise(step, ...more)
-    const all = placement.ring.size
     if (lost === 0) {
       const what = `keyspace ${name}: ${missing} of ${all} ranges miss a copy`
       return [{ code: 'ranges.degraded', grave: false, what, ...advice }]
@@ -67,6 +70,19 @@ function copies(record: RingRecord, away: Away): Finding[] {
       `${all} ranges have no majority`
     return [{ code: 'ranges.unavailable', grave: true, what, ...advice }]
   })
+}
+
+/** How many ranges there are, how many of them miss a copy, and how many their majority. */
+function shortIn(
+  placement: Placement,
+  absent: ReadonlySet<HostId>,
+): Record<'all' | 'missing' | 'lost', number> {
+  const short = { all: placement.ring.size, missing: 0, lost: 0 }
+  eachLacking(placement, absent, (_, able) => {
+    short.missing++
+    if (able < majority(placement.width)) short.lost++
+  })
+  return short
 }
 
 /** @returns one clause, or none where there are no such nodes */
@@ -94,7 +110,7 @@ function incomplete(
   view: GossipView,
   now: number,
 ): Finding[] {
-  return missedIn(view, now).flatMap(({ hostId, from, away }) => {
+  return missedIn(view, now, record).flatMap(({ hostId, from, away }) => {
     const member = memberOf(record, hostId)
     if (member === undefined) return []
     const node = member.name

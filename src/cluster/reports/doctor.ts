@@ -446,16 +446,20 @@ function votersFew(record: RingRecord, away: Away, { members }: GossipView): Fin
   return [{ code, grave: frozen, what, ...advise(...mending(record, away)) }]
 }
 
-/** Too few lock voters are up, so that no lock can be granted. */
+/** Too few lock voters are up, or too few of those from whom new ones have to copy, so that no lock can be granted. */
 function locksFrozen(record: RingRecord, away: Away): Finding[] {
-  const voters = record.locks?.voters ?? []
-  const lost = voters.filter((hostId) => away.down.has(hostId) || away.mute.has(hostId))
-  if (lost.length === 0 || voters.length - lost.length >= majority(voters.length)) return []
-  const names = namesIn(record, lost)
-  const what =
-    `no lock can be granted: ${lost.length} of ${voters.length} voters of the locks are ` +
-    `down or do not vote (${names})`
-  return [{ code: 'locks.frozen', grave: true, what, ...advise(...mending(record, away)) }]
+  const { voters = [], before = [] } = record.locks ?? {}
+  for (const those of [voters, before]) {
+    const lost = those.filter((hostId) => away.down.has(hostId) || away.mute.has(hostId))
+    if (lost.length === 0 || those.length - lost.length >= majority(those.length)) continue
+    const who =
+      those === voters ? 'voters of the locks' : 'former voters, from whom the locks are copied,'
+    const what =
+      `no lock can be granted: ${lost.length} of ${those.length} ${who} are ` +
+      `down or do not vote (${namesIn(record, lost)})`
+    return [{ code: 'locks.frozen', grave: true, what, ...advise(...mending(record, away)) }]
+  }
+  return []
 }
 
 // ---- Clocks ----
@@ -490,7 +494,8 @@ function spanOf(millis: number): string {
   const span = Math.abs(millis)
   if (span >= 2 * DAY) return `${Math.round(span / DAY)} days`
   if (span >= 2 * HOUR) return `${Math.round(span / HOUR)} hours`
-  return `${Math.round(span / MINUTE)} minutes`
+  const minutes = Math.round(span / MINUTE)
+  return minutes === 1 ? '1 minute' : `${minutes} minutes`
 }
 
 // ---- One finding for one cause ----

@@ -1,12 +1,13 @@
 /**
  * Which replicas may lack writes. Each coordinator publishes the replicas that missed its writes, and any
- * agent can merge these facts. The fact of a coordinator that is down still counts; that of one that left
- * the ring, or lost its disk, is gone.
+ * agent can merge these facts. The fact of a coordinator that is down or stopped still counts; that of one
+ * that left the ring, or lost its disk, is gone.
  */
 import { as, beginning, encoded, first, struct, varint, type Infer } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { hostId } from '../record/fields.js'
+import { memberOf, type RingRecord } from '../record/record.js'
 
 /** What one replica may lack of one keyspace. Times are epoch milliseconds. */
 export interface Missed {
@@ -56,10 +57,12 @@ export function missedFactBytes(all: readonly Missed[]): Uint8Array | null {
 export function missedIn(
   { members }: Pick<GossipView, 'members'>,
   now: number,
+  record?: RingRecord,
 ): { readonly hostId: HostId; readonly from: number; readonly away: number }[] {
-  const told = members.flatMap(({ gone, facts }) => {
+  const told = members.flatMap(({ hostId, gone, facts }) => {
     const value = facts.find(({ key }) => key === MISSED_FACT)?.value
-    return gone !== null || value === undefined ? [] : readMissed(value)
+    const isOut = gone !== null && (record && memberOf(record, hostId)) === undefined
+    return isOut || value === undefined ? [] : readMissed(value)
   })
   return together(
     told.map(({ since, away, ...each }) => {

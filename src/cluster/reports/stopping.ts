@@ -16,7 +16,13 @@ import { quietFor } from '../locks/times.js'
 import { describe } from '../plan/stages.js'
 import { footprintOf } from '../plan/footprint.js'
 import { ringOf } from '../plan/layout.js'
-import { majority, votersOf, type RecordKeyspace, type RingRecord } from '../record/record.js'
+import {
+  majority,
+  memberOf,
+  votersOf,
+  type RecordKeyspace,
+  type RingRecord,
+} from '../record/record.js'
 import { refusing } from './findings-fact.js'
 import { muteIn } from './lacking.js'
 import type { RingView } from './ring-view.js'
@@ -85,9 +91,10 @@ export function reserveOf(
   const parts = [
     ...record.keyspaces.map((keyspace) => rows(record, keyspace, serving, ailments)),
     votes(record, voting),
-    locks(record, granting),
-    moving(record),
-    services(view, there),
+    locks(record, record.locks?.voters, granting),
+    locks(record, record.locks?.before, granting),
+    moving(record, serving),
+    services(record, view, there),
   ]
   const needed = new Map<HostId, Objection[]>()
   for (const part of parts)
@@ -169,14 +176,21 @@ function votes(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
   return { ...reserve, needed: new Map(record.members.map(({ hostId }) => [hostId, [frozen]])) }
 }
 
-/** The voters on locks keep the texts of Patroni too. */
-function locks(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
-  const voters = record.locks?.voters ?? []
+/**
+ * The voters on locks keep the texts of Patroni too.
+ *
+ * @param voters the present ones, or the former ones: new voters grant nothing before they have copied from most of these
+ */
+function locks(
+  record: RingRecord,
+  voters: readonly HostId[] = [],
+  able: ReadonlySet<HostId>,
+): Reserve {
   const says = (left: number): Objection => ({
     code: 'locks.frozen',
     what: `no lock could be granted: ${left} of ${voters.length} voters on locks left, ${majority(voters.length)} needed`,
   })
-  // The ring seats others for those that fail, so `mayFail` is bounded by the votes on the ring alone.
+  // `mayFail` is about ranges and the ring alone, which can seat others by removing those that have failed.
   return { ...committee(record, voters, able, says), mayFail: Infinity }
 }
 
@@ -201,9 +215,13 @@ function committee(
  * Nodes with the only instance of a service that is up, though there are more: one that runs nowhere else is meant to stop
  * with its node.
  */
-function services(view: GossipView, there: ReadonlySet<HostId>): Reserve {
+function services(record: RingRecord, view: GossipView, there: ReadonlySet<HostId>): Reserve {
   const needed = new Map<HostId, Objection[]>()
-  for (const [name, instances] of grouped(servicesIn(view), (service) => service.name)) {
+  // A member that was drained has left gossip, and comes back with its services.
+  const members = view.members.map((each) =>
+    memberOf(record, each.hostId) === undefined ? each : { ...each, gone: null },
+  )
+  for (const [name, instances] of grouped(servicesIn({ members }), (service) => service.name)) {
     const up = instances.filter(({ state, hostId }) => state === 'up' && there.has(hostId))
     const [hostId, ...more] = new Set(up.map((service) => service.hostId))
     const others = new Set(
@@ -216,14 +234,19 @@ function services(view: GossipView, there: ReadonlySet<HostId>): Reserve {
   return { mayFail: Infinity, needed }
 }
 
-/** Nodes that a movement needs. A failure only delays the movement, so `mayFail` is not bounded by it. */
-function moving(record: RingRecord): Reserve {
+/** Nodes that a movement needs. Meanwhile requests need a majority of the new replicas too. */
+function moving(record: RingRecord, there: ReadonlySet<HostId>): Reserve {
   const needed = new Map<HostId, Objection[]>()
+  let mayFail = Infinity
   for (const move of record.moves) {
-    const { targets, olds } = footprintOf(record, move)
+    const { targets, olds, news } = footprintOf(record, move)
+    for (const group of news) {
+      const left = group.filter((hostId) => there.has(hostId))
+      mayFail = Math.min(mayFail, left.length - majority(group.length))
+    }
     const what = `rows are copied to it or from it (${describe(record, move)}), which would wait`
     for (const hostId of new Set([...targets, ...olds.flat()]))
       needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'movement.waits', what }])
   }
-  return { mayFail: Infinity, needed }
+  return { mayFail, needed }
 }

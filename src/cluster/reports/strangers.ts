@@ -26,7 +26,11 @@ export function ringForeign(
     (memberOf(record, hostId) ?? bannedIn(record, hostId))?.name ??
     members.find((member) => member.hostId === hostId)?.name ??
     hostId
-  const said = ring.peers.filter(({ clusterId }) => clusterId !== ring.clusterId)
+  // The last word of one that has stopped in order, or was forgotten, is remembered for days.
+  const left = new Set(members.flatMap(({ hostId, gone }) => (gone === 'left' ? hostId : [])))
+  const said = ring.peers.filter(
+    ({ hostId, clusterId }) => clusterId !== ring.clusterId && !left.has(hostId),
+  )
   const found = [
     ...said.map(({ hostId, clusterId }) => {
       const node = nameOf(hostId)
