@@ -3,7 +3,7 @@
  * fields that are not known here pass unread; the agent describes its API by them.
  */
 import * as v from 'valibot'
-import { count, liveness, reasons, steps, timestamp } from './parts.js'
+import { count, dictionary, liveness, reasons, steps, timestamp } from './parts.js'
 
 const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
 
@@ -27,7 +27,7 @@ const node = v.looseObject({
   tokens: count,
   owns: v.nullable(v.number()),
   // An agent of an earlier release does not say them.
-  tags: v.optional(v.record(v.string(), v.string())),
+  tags: v.optional(dictionary(v.string(), v.string())),
   services: v.optional(
     v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
   ),
@@ -225,7 +225,7 @@ const service = v.looseObject({
   /** HOST:PORT. */
   address: v.string(),
   tags: v.array(v.string()),
-  texts: v.record(v.string(), v.string()),
+  texts: dictionary(v.string(), v.string()),
   state: serviceState,
   /** The last words of its check; '' while it is up. */
   words: v.string(),

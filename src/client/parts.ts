@@ -22,3 +22,28 @@ export const steps = v.optional(
 
 /** Why a node must not stop. */
 export const reasons = v.array(v.looseObject({ code: v.string(), what: v.string() }))
+
+/** As `v.record`, which leaves out `prototype`, `constructor` and `__proto__`: people choose these names too. */
+export function dictionary<Key extends v.GenericSchema<string>, Value extends v.GenericSchema>(
+  key: Key,
+  value: Value,
+): v.RecordSchema<Key, Value, undefined> {
+  const record = v.record(key, value)
+  return {
+    ...record,
+    '~run'(dataset, config) {
+      const given = dataset.value
+      const read = record['~run'](dataset, config)
+      if (!read.typed || typeof given !== 'object' || given === null) return read
+      for (const [name, each] of Object.entries(given))
+        if (!Object.hasOwn(read.value, name) && v.is(value, each))
+          Object.defineProperty(read.value, name, {
+            value: each,
+            enumerable: true,
+            writable: true,
+            configurable: true,
+          })
+      return read
+    },
+  }
+}

@@ -1,5 +1,6 @@
 /** The lines of a snapshot, as an agent sends it and a file keeps it. */
 import * as v from 'valibot'
+import { dictionary } from './parts.js'
 
 const head = v.looseObject({
   snapshot: v.literal(1),
@@ -13,7 +14,7 @@ const head = v.looseObject({
   /** Keyspaces of which rows may be missing, because too few of their nodes were there; not in earlier files. */
   short: v.optional(v.array(v.string()), []),
   keyspaces: v.array(
-    v.looseObject({ name: v.string(), replication: v.record(v.string(), v.string()) }),
+    v.looseObject({ name: v.string(), replication: dictionary(v.string(), v.string()) }),
   ),
   config: v.record(v.string(), v.string()),
 })

@@ -1,7 +1,8 @@
 /** The bodies of requests, as the agent takes them: a field that is not known here is refused. */
 import * as v from 'valibot'
+import { dictionary } from './parts.js'
 
-const copies = v.record(v.string(), v.union([v.number(), v.string()]))
+const copies = dictionary(v.string(), v.union([v.number(), v.string()]))
 const flag = v.optional(v.boolean(), false)
 
 const change = v.variant('kind', [
@@ -115,7 +116,7 @@ const service = v.strictObject({
     ),
   ),
   tags: v.optional(v.pipe(v.array(text), v.maxLength(32)), []),
-  texts: v.optional(v.pipe(v.record(text, text), v.maxEntries(32)), {}),
+  texts: v.optional(v.pipe(dictionary(text, text), v.maxEntries(32)), {}),
   /** A page at its host that answers from 200 to 399 while it is well: /health, or :8008/health at another port. */
   http: v.optional(page),
   /** The same by HTTPS, in place of `http`. Its certificate is not looked at: nothing secret is sent. */

@@ -1,6 +1,6 @@
 /** `murmur cluster code` against an agent that is played, whose keyring is on this host. */
 import { afterAll, expect, test } from '@jest/globals'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -47,6 +47,7 @@ test.each([
     const world = new FakeWorld()
     expect(await run(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
     expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
+    expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
   })
 })
 
@@ -64,4 +65,14 @@ test('with --json it is JSON also where the code ends with its key', async () =>
     expect(await code('--exchange')).toEqual({ code: null, ...rest })
   })
   expect((await openKeyring(keyring)).keys).toHaveLength(2)
+})
+
+test('an empty file becomes a keyring, and who adds a token to a keyring is warned', async () => {
+  const keyring = join(folder, 'empty')
+  writeFileSync(keyring, '', { mode: 0o600 })
+  const world = new FakeWorld()
+  expect(await run(['key', 'new', keyring], world)).toBe(0)
+  expect((await openKeyring(keyring)).keys).toHaveLength(1)
+  expect(await run(['access', 'new', keyring, 'alice'], world)).toBe(0)
+  expect(world.err.text).toContain('If it is no tokens file, delete its last line')
 })

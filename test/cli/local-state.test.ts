@@ -26,11 +26,11 @@ import {
 import { newState, readState, remember, writeState } from '../../src/cli/local/state.js'
 import type { LocalAgent } from '../../src/cli/local/state.js'
 import { droppedText } from '../../src/cli/local/up.js'
-import { seesAll } from '../../src/cli/local/wholeness.js'
+import { seesAll, untilFormed } from '../../src/cli/local/wholeness.js'
 import { run } from '../../src/cli/run.js'
 import { dirFlag, ownName } from '../../src/cli/local/own-name.js'
 import { until } from '../until.js'
-import { FakeWorld, clusterStatus, nodeStatus } from './fake-world.js'
+import { FakeWorld, clusterStatus, json, nodeStatus, withServer } from './fake-world.js'
 
 let dir = ''
 const children: ChildProcess[] = []
@@ -178,6 +178,14 @@ describe('what other commands do meanwhile', () => {
       ['n2', null],
       ['n3', pid],
     ])
+  })
+
+  test('a node that has left the ring is not started with the others', async () => {
+    const basePort = (await freeBase(20_000, 2)) ?? 0
+    mkdirSync(placesOf(dir, 'n1').data, { recursive: true })
+    writeFileSync(join(placesOf(dir, 'n1').data, 'left'), '')
+    const started = await startCluster({ dir, count: 2, basePort, flags: [] })
+    expect(started.map(({ name }) => name)).toEqual(['n2'])
   })
 
   test('is noticed by a start that looked for free ports', async () => {
@@ -406,3 +414,22 @@ test('flags of the last start that are not given again are named', () => {
   expect(droppedText(former, ['--profile=wan'])).toMatch(/ had --kv\.\n$/)
   expect(droppedText(former, former.slice(2))).toBe('')
 })
+
+test('a cluster forms without a node that has ended for being replaced, but not without another', () =>
+  withServer(
+    (_, response) => json(response, clusterStatus([nodeStatus(1)])),
+    async (api) => {
+      const agents = [agent(1, played()), agent(2)].map((each) => ({ ...each, api }))
+      writeState(dir, stateWith(...agents))
+      const { err } = placesOf(dir, 'n2')
+      mkdirSync(join(err, '..'), { recursive: true })
+      const said: string[] = []
+      const formed = () =>
+        untilFormed(dir, agents, new AbortController().signal, (line) => said.push(line))
+      writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
+      await expect(formed()).rejects.toThrow('n2 ended by itself')
+      writeFileSync(err, 'error This node was replaced. (self.banned)\n')
+      expect((await formed())?.nodes).toHaveLength(1)
+      expect(said).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
+    },
+  ))

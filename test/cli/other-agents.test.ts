@@ -70,6 +70,13 @@ test('all are asked for their health, at the address that each tells', async () 
   expect((await ask('health --all')).code).toBe(0)
 })
 
+test('a service is found by its name in any case, as by DNS', async () => {
+  expect((await ask('service add Web:1')).code).toBe(0)
+  await until(async () => (await ask('services')).out.includes('Web'))
+  expect((await ask('services wEB')).out).toContain('Web')
+  expect((await ask('service remove Web:1')).code).toBe(0)
+})
+
 test.each([
   ['drain', 'b', 'down normal'],
   ['leave', 'c', 'down normal'],

@@ -67,6 +67,7 @@ interface Played {
   readonly ids?: readonly string[] | undefined
   /** The agent answers no more after the last look; else that is shown for ever. */
   readonly ends?: boolean
+  readonly until?: 'done'
 }
 
 /** An agent that shows one look after the other; the first is that from before the change. */
@@ -107,7 +108,10 @@ async function waitFor(looks: readonly Look[], played: Played = {}) {
       const [first = { epoch: 0 }] = looks
       const changes = new AskedChanges(movesOf(first))
       changes.add(change, ids)
-      const waiting = settled(`http://${address}`, changes, world, 1)
+      const waiting = settled(`http://${address}`, changes, world, {
+        pauseMs: 1,
+        until: played.until ?? 'settled',
+      })
       text = await waiting.then(({ why }) => why.join(), String)
     },
   )
@@ -273,4 +277,16 @@ test('what is only tried is not waited for', async () => {
   const world = new FakeWorld()
   expect(await run(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
   expect(world.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
+})
+
+test('who needs only its own change waits until all know it, and not for the changes of others', async () => {
+  const intents = { other: 3 }
+  const looks: readonly Look[] = [
+    { epoch: 4, intents },
+    { epoch: 5, intents, decided: { a: 'done' }, agreed: false },
+    { epoch: 5, intents, agreed: false },
+    { epoch: 5, intents },
+  ]
+  const { text, said } = await waitFor(looks, { until: 'done', ends: true })
+  expect([text, said]).toEqual(['epoch 5', expect.stringMatching(/holds the new record yet\n$/)])
 })

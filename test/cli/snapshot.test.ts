@@ -224,6 +224,19 @@ test('rows that neither a path nor a batch of text can carry are restored', asyn
   }
   expect(await batch({ get: keys })).toMatchObject({ results: [{ value: LONG }, { value: LONG }] })
   await batch({ delete: keys })
+  writeFileSync(join(folder, 'odd.csv'), keys.map((key) => `${key},${LONG}\n`).join(''))
+  expect(await command('kv', 'import', 'shop', 'odd.csv')).toBe('2 of 2 rows written.\n')
+  expect(await batch({ get: keys })).toMatchObject({ results: [{ value: LONG }, { value: LONG }] })
+  await batch({ delete: keys })
+})
+
+test.each([
+  ['snapshot restore .', '. is a folder: name a file.'],
+  ['config get app.x', '`murmur config set app.x VALUE --api 127.0.0.1:'],
+  ['repair now none', '`murmur keyspace list --api 127.0.0.1:'],
+  ['keyspace create x --replication dc1=1,prototype=1 --dry-run', 'prototype'],
+])('murmur %s says a step that can be taken', async (words, said) => {
+  await expect(command(...words.split(' '))).rejects.toThrow(said)
 })
 
 test('a snapshot says what is in it, and one that is cut off that it is not whole', async () => {

@@ -131,3 +131,9 @@ test('a state that is none is named with those that are', async () => {
   expect(code).toBe(2)
   expect(err).toContain('Allowed choices are up, suspect, down, normal')
 })
+
+test.each(['prototype', 'constructor', '__proto__'])('a tag may be called %s', async (key) => {
+  const tagged = clusterStatus([nodeStatus(1, { tags: Object.fromEntries([[key, 'yes']]) })])
+  expect((await call('tag list', tagged)).out).toBe(`n1  ${key}=yes\n`)
+  expect(rows(await call(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
+})

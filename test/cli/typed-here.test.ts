@@ -6,7 +6,7 @@ import { advise, sayAll, toldStep } from '../../src/base/advice.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { run } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
+import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
 
 /** The names of all commands that do something, each with whether it asks an agent. */
 function commandsOf(
@@ -122,4 +122,25 @@ describe('what a command prints', () => {
     for (let columns = 30; columns < 70; columns += 4)
       expect(await advised('status', columns)).toEqual(both)
   })
+})
+
+test.each([
+  'config set logLevel debug --node n2',
+  'config reset logLevel --node n2',
+  'config get --node n2',
+])('murmur %s is advised whole for the host of an agent that cannot be asked', (words) => {
+  const member = {
+    ...{ hostId: id('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
+    ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
+    ...{ ring: null, self: false, facts: [] },
+  }
+  const story = { node: 'n2', hostId: id('2'), verdict: 'up', since: null, evidence: [] }
+  return withServer(
+    ({ url }, response) => json(response, url === '/v1/gossip' ? { members: [member] } : story),
+    async (api) => {
+      const world = new FakeWorld()
+      expect(await run([...words.split(' '), '--api', api], world)).toBe(1)
+      expect(world.err.text).toContain(`type \`murmur ${words}\` on its host`)
+    },
+  )
 })

@@ -198,7 +198,7 @@ async function hasten(name: string | undefined, sources: ApiSources): Promise<Ht
   const keyspace = record?.keyspaces.find((each) => each.name === name)
   if (name !== undefined && keyspace === undefined) {
     const message = `There is no keyspace ${JSON.stringify(name)}.`
-    return refuse(404, 'repair.no-keyspace', message, 'murmur keyspace list names them.')
+    return refuse(404, 'repair.no-keyspace', message, '`murmur keyspace list` names them.')
   }
   const { told, silent } = await sources.hasten(keyspace && labelOf(keyspace))
   const nameOf = (hostId: string): string => nameIn(record, hostId)

@@ -27,7 +27,7 @@ export function serviceHandlers({ services }: ApiSources): Pick<Handlers, Servic
     'GET /v1/services': ({ query: { name, tag } }) => {
       const found = services.known.all.filter(
         (each) =>
-          (name === undefined || each.name === name) &&
+          (name === undefined || each.name.toLowerCase() === name.toLowerCase()) &&
           (tag === undefined || each.tags.includes(tag)),
       )
       return {

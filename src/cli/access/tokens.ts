@@ -43,6 +43,11 @@ export async function addToken(wanted: NewToken, context: CommandContext): Promi
   context.err.write(
     `${name} has the role ${role} in ${file}: give that file to all agents with --tokens-file.\n`,
   )
+  const [junk] = readGrants(await readText(file, Infinity).catch(() => '')).problems
+  if (junk !== undefined)
+    context.err.write(
+      `But in ${file} ${junk}. If it is no tokens file, delete its last line: a keyring or settings cannot be read with it.\n`,
+    )
 }
 
 async function keep(token: string, context: CommandContext): Promise<void> {

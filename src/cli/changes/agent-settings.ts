@@ -1,4 +1,5 @@
 /** `murmur config` with --node: the settings of one agent that can change while it runs. */
+import { shellWord } from '../../base/shell-word.js'
 import { allShown, shown } from '../../base/shown.js'
 import { liveSettings } from '../../agent/configuration/live-settings.js'
 import { ask } from '../client/api.js'
@@ -21,7 +22,7 @@ export async function getOfAgent(
   options: SettingOptions,
   context: CommandContext,
 ): Promise<void> {
-  const found = await settingsAt(await urlOf(options, 'get', context), name)
+  const found = await settingsAt(await urlOf(options, ['get', name], context), name)
   const text = options.json
     ? JSON.stringify(name === undefined ? { settings: found } : found[0], null, 2)
     : settingLines(allShown(found)).join('\n')
@@ -36,7 +37,7 @@ export async function setOfAgent(
   context: CommandContext,
 ): Promise<void> {
   const name = settingName(given)
-  const url = await urlOf(options, value === undefined ? 'reset' : 'set', context)
+  const url = await urlOf(options, [value === undefined ? 'reset' : 'set', name, value], context)
   if (value === undefined) await ask(url, 'DELETE /v1/settings/:name', { name })
   else await ask(url, 'PUT /v1/settings/:name', { name, body: value })
   const [now] = await settingsAt(url, name)
@@ -66,7 +67,13 @@ async function settingsAt(url: string, given?: string): Promise<ConfigAnswer['se
   throw wrongUse(`There is no such setting of a running agent as ${shown(given)}: it has ${names}.`)
 }
 
-function urlOf(options: SettingOptions, verb: string, context: CommandContext): Promise<string> {
+/** @param words of the call, after `config` */
+function urlOf(
+  options: SettingOptions,
+  words: readonly (string | undefined)[],
+  context: CommandContext,
+): Promise<string> {
   const node = options.node ?? ''
-  return urlOfNode(targetOf(options.api, context), node, `config ${verb} --node ${node}`)
+  const call = ['config', ...words, '--node', node].filter((word) => word !== undefined)
+  return urlOfNode(targetOf(options.api, context), node, call.map(shellWord).join(' '))
 }

@@ -83,7 +83,7 @@ export function changeCommands(program: Command, context: CommandContext): void 
     .option('--survivors <NODES>', 'names or host ids, with commas: all others are given up')
     .option('--out <FILE>', 'where to put the record that the other survivors need')
     .option('--use <FILE>', 'on each other survivor: the record that was made on the first')
-    .option('--yes', 'do it; without --yes the command only says what would be given up')
+    .option('--yes', 'do it; without --yes, --survivors only says what would be given up')
     .addHelpText('after', RECOVER_NOTES)
     .action(async (options: RecoverOptions) => {
       const { recover } = await import('./recover.js')

@@ -224,7 +224,7 @@ function print(text: string, { out }: CommandContext): void {
 
 function unknownSetting(name: string, { settings }: ConfigAnswer): CommandFailure {
   if (isOwn(name))
-    return new CommandFailure(`${name} is not set: murmur config set ${name} VALUE sets it.`)
+    return new CommandFailure(`${name} is not set: \`murmur config set ${name} VALUE\` sets it.`)
   const names = settings.map((each) => each.name)
   const near = nearest(name, names)
   const meant = near === undefined ? `there are ${names.join(', ')}` : `did you mean ${near}?`

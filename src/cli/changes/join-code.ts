@@ -7,6 +7,7 @@ import { inviting, joinCodeText, type JoinCode } from '../../agent/keys/join-cod
 import { keyLabel, newKey, type Key } from '../../agent/keys/keyring.js'
 import { OperatorError } from '../../agent/failure.js'
 import { ownSettings } from '../../agent/configuration/settings.js'
+import { shellWord } from '../../base/shell-word.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { ask } from '../client/api.js'
 import { typedHere } from '../client/typed-here.js'
@@ -24,8 +25,12 @@ export interface CodeOptions extends QueryOptions {
   readonly cluster?: string
 }
 
-const EXCHANGING = `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status\`
-shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code\` shows the new code.`
+/** `typedHere` takes `murmur cluster code` for a command on another host; here it asks the same agent. */
+function exchanging(api: string | undefined): string {
+  const flag = api === undefined ? '' : ` --api ${shellWord(api)}`
+  return `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status${flag}\`
+shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code${flag}\` shows the new code.`
+}
 
 const BY_HAND = `The old code still works: the keyring has a new key now, but agents exchange only keys that they keep in their
 data directories. Give the file to all agents, and take the steps that \`murmur key status\` names.`
@@ -43,8 +48,7 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
   const { cluster, seeds } = code
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
-  else if (text === null)
-    context.out.write(isByHand ? '' : `${typedHere(EXCHANGING, options.api)}\n`)
+  else if (text === null) context.out.write(isByHand ? '' : `${exchanging(options.api)}\n`)
   else if (options.quiet) context.out.write(`${text}\n`)
   else context.out.write(`${inviting(text).join('\n')}\n`)
 }

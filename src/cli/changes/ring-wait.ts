@@ -25,6 +25,12 @@ export interface SettledRing {
   readonly why: readonly string[]
 }
 
+interface Waiting {
+  /** `done`: only until all that are up know of these changes, whatever else is under way. */
+  readonly until?: 'settled' | 'done'
+  readonly pauseMs?: number
+}
+
 /**
  * Waits for changes, and says on stderr what it waits for, each thing once.
  *
@@ -35,7 +41,7 @@ export async function settled(
   url: string,
   changes: AskedChanges | undefined,
   context: CommandContext,
-  pauseMs = PAUSE_MS,
+  { until = 'settled', pauseMs = PAUSE_MS }: Waiting = {},
 ): Promise<SettledRing> {
   const stop = new AbortController()
   const forget = context.onStop(() => stop.abort())
@@ -66,10 +72,11 @@ export async function settled(
       const failure = changes?.failure
       if (failure !== undefined) throw notDone(failure, changes?.before ?? 0)
       const { epoch, why, agreed } = cluster
-      const waits = epoch === null ? undefined : whatFor(moves, agreed)
+      const end = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
+      const isDone = until === 'done' && end !== undefined && end.epoch <= (epoch ?? 0)
+      const waits = epoch === null ? undefined : whatFor(isDone ? NOTHING : moves, agreed)
       // Where the epochs of the two answers differ, the newer record may have begun a movement.
       const isSettled = waits === undefined && epoch !== null && epoch === moves.epoch
-      const end = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
       if (isSettled && end !== undefined) return end
       if (epoch === null && ++looks >= FOUNDING_LOOKS) throw notFounded()
       if (waits !== undefined && waits !== said) context.err.write(`${shown(waits)}\n`)
@@ -108,8 +115,12 @@ async function hear(
   }
 }
 
+type UnderWay = Pick<MovesAnswer, 'moves' | 'intents' | 'frozen'>
+
+const NOTHING: UnderWay = { moves: [], intents: [], frozen: false }
+
 /** What the ring waits for; undefined where it has settled. */
-function whatFor({ moves, intents, frozen }: MovesAnswer, agreed: boolean): string | undefined {
+function whatFor({ moves, intents, frozen }: UnderWay, agreed: boolean): string | undefined {
   if (frozen) return 'The ring is frozen: no majority of the voters is there.'
   const [move] = moves
   if (move !== undefined) {

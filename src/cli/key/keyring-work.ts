@@ -1,5 +1,5 @@
 /** Keyring files: `murmur key new`, `murmur key check`, and the keyring of `murmur local up --secure`. */
-import { existsSync, mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { openKeyring } from '../../agent/encryption/keyring-file.js'
 import { keyLine, newKey } from '../../agent/keys/keyring.js'
@@ -8,7 +8,7 @@ import { PRIVATE_FILE } from '../../agent/disk/private-files.js'
 import { alone } from '../alone.js'
 import { CommandFailure } from '../failure.js'
 import { trimmedLines } from '../layout/table.js'
-import { addLine, makeFile, sentenceOf } from '../text.js'
+import { addLine, sentenceOf } from '../text.js'
 
 const HEAD = `# Keys of murmur agents, the same file for all of a cluster. The first key encrypts, all
 # keys decrypt. Whoever can read this file can be a full member of the cluster.
@@ -25,12 +25,14 @@ export function addKey(file: string, json: boolean): Promise<string> {
 async function addKeyTo(file: string, json: boolean): Promise<string> {
   const held = await openKeyring(file).catch((error: unknown) => {
     if (errorCodes(error).includes('keyring.missing')) return undefined
+    // It was made beforehand, to give it its owner.
+    if (errorCodes(error).includes('keyring.damaged') && statSync(file).size === 0) return undefined
     throw error
   })
   const key = keyBeside(held?.keys.map(({ id }) => id) ?? [], file)
   try {
-    if (held === undefined) await makeFile(file, `${HEAD}${keyLine(key)}\n`, PRIVATE_FILE)
-    else await addLine(file, keyLine(key), PRIVATE_FILE)
+    const text = held === undefined ? `${HEAD}${keyLine(key)}` : keyLine(key)
+    await addLine(file, text, PRIVATE_FILE)
   } catch (error) {
     throw new CommandFailure(`The keyring ${file} cannot be written: ${sentenceOf(error)}`)
   }

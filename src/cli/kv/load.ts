@@ -279,7 +279,13 @@ export class Loading {
     if (what === 'get') return this.ask({ get: rows.map(({ key }) => key) })
     const [only] = rows
     const isLarge = only !== undefined && rows.length === 1 && !fitsInBatch(only)
-    if (isLarge) return [await this.putLarge(only, stamp)]
+    if (isLarge) {
+      const { key, value, encoding } = forBatch(only)
+      // Agents that tell no moment may not know `encoding` either, and would store the base64.
+      if (this.seen === undefined || encoding === undefined || !fitsInBatch({ key, value }))
+        return [await this.putLarge(only, stamp)]
+      return this.ask({ put: [[key, value]], encoding }, stamp)
+    }
     const put = rows.map(({ key, value }) => [key, value] as const)
     return this.ask({ put, ...(only?.encoding && { encoding: only.encoding }) }, stamp)
   }
@@ -421,8 +427,16 @@ const SHORT = REQUEST_BYTES / ROWS
 /** The most bytes that JSON makes of one letter: \u0000. */
 const LETTER = 6
 
+type BatchRow = Pick<FileRow, 'key' | 'value' | 'encoding'>
+
+/** Every row that agents take fits into a batch as base64. A request of its own has the key in its path, which does not take every key. */
+export function forBatch(row: BatchRow): BatchRow {
+  if (row.encoding !== undefined || fitsInBatch(row)) return row
+  return { key: row.key, value: Buffer.from(row.value).toString('base64'), encoding: 'base64' }
+}
+
 /** Whether a request with this row alone is small enough. */
-export function fitsInBatch(row: Pick<FileRow, 'key' | 'value'>): boolean {
+function fitsInBatch(row: Pick<FileRow, 'key' | 'value'>): boolean {
   return sizeOf(row) <= REQUEST_BYTES
 }
 

@@ -3,6 +3,7 @@
  * stopped. Nothing here prints.
  */
 import { existsSync } from 'node:fs'
+import { hasLeft } from '../../agent/disk/witness.js'
 import { nearest } from '../../base/nearest.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { pause } from '../../client/when-aborted.js'
@@ -51,10 +52,16 @@ export function runningAgents(dir: string): LocalAgent[] {
 }
 
 /** The --api that other commands need to find a local cluster: none in the usual folder or at the usual port. */
-export function apiFlag(dir: string, cwd = process.cwd()): string {
+export function apiOf(dir: string, cwd = process.cwd()): string | undefined {
   const [first] = runningAgents(dir)
   const isFound = dirFlag(dir, cwd) === '' || first?.bind === loopback(DEFAULT_BASE_PORT)
-  return first === undefined || isFound ? '' : ` --api ${first.api}`
+  return isFound ? undefined : first?.api
+}
+
+/** The same as the end of a command. */
+export function apiFlag(dir: string, cwd = process.cwd()): string {
+  const api = apiOf(dir, cwd)
+  return api === undefined ? '' : ` --api ${api}`
 }
 
 /** The state of a local cluster. @throws {CommandFailure} where there is none */
@@ -81,7 +88,7 @@ export function agentOf(dir: string, name: string): LocalAgent {
 
 /**
  * Starts a cluster: a new one, or the former one of this directory with its data. Agents of the former
- * one that are more than wanted are kept, and not started.
+ * one that are more than wanted, or have left the ring for good, are kept, and not started.
  *
  * @returns the agents that were started
  * @throws {CommandFailure} where the cluster runs already, or a port is taken
@@ -105,7 +112,10 @@ export async function startCluster(wanted: LocalClusterOptions): Promise<LocalAg
   const agents = agentsFor(basePort, count, former)
   const state = { ...newState(basePort, wanted.flags), agents }
   writeState(dir, state)
-  return agents.slice(0, count).map((agent) => startOne(state, agent, dir))
+  const first = agents.slice(0, count)
+  const members = first.filter(({ name }) => !hasLeft(placesOf(dir, name).data))
+  // If there are no others they run, and their doctor says what to do.
+  return (members.length > 0 ? members : first).map((agent) => startOne(state, agent, dir))
 }
 
 /**

@@ -15,12 +15,12 @@ import { trimmedLines } from '../layout/table.js'
 import { coloursFor, type Colours, type CommandContext } from '../command-context.js'
 import { Screen } from '../terminal/screen.js'
 import { watchCluster, type WatchedCluster, type WatchOptions } from '../layout/watching.js'
-import { apiFlag, runningAgents, startCluster } from './cluster.js'
+import { apiFlag, apiOf, runningAgents, startCluster } from './cluster.js'
 import { dirFlag, ownName } from './own-name.js'
 import { signalAgent } from './process.js'
 import type { UpOptions } from './options.js'
 import { readState, type LocalAgent } from './state.js'
-import { statusFrom, untilSettled, untilWhole } from './wholeness.js'
+import { statusFrom, untilFormed, untilSettled } from './wholeness.js'
 import { stopAll } from './stop-all.js'
 import { pause } from '../../client/when-aborted.js'
 
@@ -77,7 +77,9 @@ export class LocalUp {
   /** --detach: waits until the cluster is whole, and says what to try. */
   private async leaveRunning(agents: readonly LocalAgent[], founds: boolean): Promise<void> {
     this.say(startingText(agents))
-    const status = await untilSettled(this.dir, agents, this.stop.signal, founds)
+    const status = await untilSettled(this.dir, agents, this.stop.signal, founds, (line) =>
+      this.say(line),
+    )
     if (status === undefined) this.say('Not waiting any longer; the agents go on.')
     else this.say(this.statusText(status))
     this.say(
@@ -133,6 +135,7 @@ export class LocalUp {
       waiting: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       seen,
       names: true,
+      api: apiOf(this.dir, this.context.cwd),
       foot: [...this.advice(), 'Ctrl-C here ends all agents.'],
     }
   }
@@ -140,7 +143,7 @@ export class LocalUp {
   /** Prints the status once the cluster is whole, then a line for each event. @returns what was seen last */
   private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     this.say(startingText(agents))
-    const status = await untilWhole(this.dir, agents, this.stop.signal)
+    const status = await untilFormed(this.dir, agents, this.stop.signal, (line) => this.say(line))
     if (status !== undefined) this.say(this.statusText(status))
     let last = NOTHING_SEEN
     await watchCluster({
@@ -153,7 +156,7 @@ export class LocalUp {
   /** @throws {CommandFailure} and stops the picture where an agent ends while the cluster forms */
   private async failEarly(agents: readonly LocalAgent[]): Promise<void> {
     try {
-      await untilWhole(this.dir, agents, this.stop.signal)
+      await untilFormed(this.dir, agents, this.stop.signal, () => undefined)
     } catch (thrown) {
       this.stop.abort()
       throw thrown
@@ -180,7 +183,7 @@ export class LocalUp {
   }
 
   private statusText(status: ClusterStatus): string {
-    const look = { names: true, colours: this.colours }
+    const look = { names: true, api: apiOf(this.dir, this.context.cwd), colours: this.colours }
     return statusFor(this.context.out, status, look).join('\n')
   }
 

@@ -43,7 +43,7 @@ export async function listServices(
     if (data === '') continue
     const event = readEvent(data)
     if (event === undefined) context.err.write(MISSED)
-    else if (name === undefined || event['service'] === name)
+    else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
       print(options.json ? data : eventLine(event, coloursFor(context)))
   }
 }

@@ -131,6 +131,7 @@ function unreadable(file: string, thrown: unknown): CommandFailure {
   if (thrown instanceof CommandFailure) return thrown
   const [code] = errorCodes(thrown)
   if (code === 'ENOENT') return wrongUse(`There is no file ${file}.`)
+  if (code === 'EISDIR') return wrongUse(`${file} is a folder: name a file.`)
   if (code?.startsWith('Z_') === true) return wrongUse(`${file} is no snapshot, or is damaged.`)
   return new CommandFailure(`${file} cannot be read (${code ?? 'unknown'}): check its rights.`)
 }

@@ -10,7 +10,7 @@ import { AskedChanges } from '../../client/asked-changes.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
-import { failureText, fitsInBatch, Loading, printed, type FailedRow } from '../kv/load.js'
+import { failureText, forBatch, Loading, printed, type FailedRow } from '../kv/load.js'
 import type { FileRow, RowsFile } from '../kv/rows-file.js'
 import { targetOf } from '../local/target.js'
 import { CutOff, openSnapshot, refuseDamaged, type SnapshotHead, type SavedRow } from './file.js'
@@ -109,7 +109,8 @@ async function carryOutSome(
     )
     requested.add(change, checked(body, accepted, url, '/v1/changes').ids)
   }
-  await settled(url, requested, context)
+  // Another change may wait for a dead node, or copy for hours: rows can be written meanwhile.
+  await settled(url, requested, context, { until: 'done' })
 }
 
 /** The replication is the snapshot's, so a refusal of it, as for a datacenter that is not here, names a step besides. */
@@ -135,12 +136,6 @@ async function* rowsOf(
     if (!(thrown instanceof CutOff)) throw thrown
     cutOff(thrown)
   }
-}
-
-/** Every row fits into a batch as base64. A request of its own has the key in its path, which does not take every key. */
-function forBatch(row: SavedRow): SavedRow {
-  if (row.encoding !== undefined || fitsInBatch(row)) return row
-  return { ...row, value: Buffer.from(row.value).toString('base64'), encoding: 'base64' }
 }
 
 interface Group {

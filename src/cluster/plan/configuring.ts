@@ -55,7 +55,7 @@ function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdi
   if (bytes > ALL_BYTES)
     return refused(
       `settings of your own would take ${bytes} bytes with ${name}, and ${ALL_BYTES} are the most`,
-      'Take those away that nobody needs: murmur config reset NAME.',
+      'Take those away that nobody needs: `murmur config reset NAME`.',
     )
   // A proposal carries the pending intents beside the record, with the values in them. However short this value is,
   // the next may be the longest, and even a proposal that refuses it has to fit.

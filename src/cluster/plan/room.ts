@@ -83,7 +83,7 @@ const FULL: Partial<Record<keyof RingRecord, string>> = {
 }
 /** What to do about a list that is full. */
 const LESS: Partial<Record<keyof RingRecord, AdvisedStep | string>> = {
-  config: 'Take settings away that nobody needs: murmur config reset NAME.',
+  config: 'Take settings away that nobody needs: `murmur config reset NAME`.',
   banned: command('for the ring to forget nodes that left long ago', 'config', 'upgrade'),
   keyspaces: 'Drop keyspaces that nobody needs.',
 }
