@@ -69,7 +69,11 @@ test('a write that replicas refuse as late gets another stamp only if none of th
   // The replicas refuse all stamps of that millisecond.
   expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
   const doubtful = { ...late, doubt: true } as const
-  expect(after(writing(target, stamps(), true), said(moment), doubtful)).toEqual(doubtful)
+  // It is brought to the others by a read, and sent once more as it is.
+  const none = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
+  given.length = 0
+  expect(after(writing(target, stamps(given), true), said(moment), doubtful, none, late)).toBe(late)
+  expect(given).toEqual([moment])
 })
 
 test('a write that is repeated late brings no row back that may have been deleted since', () => {

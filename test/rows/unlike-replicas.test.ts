@@ -4,15 +4,18 @@ import { known } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { labelOf } from '../../src/cluster/record/record.js'
-import { AHEAD_MAX, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { AHEAD_MAX, LAST_MOMENT, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { NodeSight } from '../../src/rows/node-sight.js'
 import { KeyValue, type Read, type Wrote } from '../../src/rows/requests/key-value.js'
+import { readRequest } from '../../src/rows/requests/request-bytes.js'
+import type { Ask } from '../../src/rows/requests/request.js'
 import { ALL_ROWS, rowEntry } from '../../src/rows/row.js'
 import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
 import { raised } from '../../src/rows/store/bounds.js'
+import { LATEST_KEY } from '../../src/rows/store/latest.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { readVersion } from '../../src/rows/version.js'
+import { isUnderLock, readVersion } from '../../src/rows/version.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
@@ -47,20 +50,26 @@ class Disk extends MemoryStorage {
 
 const isRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
 
+interface Manners {
+  readonly features?: number
+  /** How long a request is on its way, instead of the usual. */
+  readonly delay?: (to: string, ask: Ask) => number | undefined
+}
+
 /** The three replicas of a row, in the order in which reads ask them. A message to the last is the fastest. */
-function replicas() {
+function replicas({ features = record.features, delay }: Manners = {}) {
   const virtual = new VirtualTime()
   const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
   const down = new Set<string>()
   const ids = record.members.map(({ hostId }) => hostId)
   const last = idOf('n3')
   const ask: Rpc['ask'] = async (to, method, body) => {
-    await time.sleep(to === last ? 1 : 2)
+    const millis = delay?.(to, known(readRequest(body), 'a request').ask)
+    await time.sleep(millis ?? (to === last ? 1 : 2))
     return known(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
   }
   const node = {
-    records: [{ ...ring, record }],
-    trusted: true,
+    records: [{ ...ring, record: { ...record, features } }],
     isPresent: (hostId: string) => !down.has(hostId),
     isCurrent: (hostId: string) => hostId !== last,
     addressOf: (hostId: string) => hostId,
@@ -71,9 +80,10 @@ function replicas() {
   const all = ids.map((id) => {
     const storage = new Disk()
     const versions = new VersionedStore(storage)
-    const sight = new NodeSight(node, id, 'dc1')
+    const own = { ...node, trusted: true }
+    const sight = new NodeSight(own, id, 'dc1')
     const parts = { storage, versions, sight, time, misses, command: none, meeting: 0 }
-    return { id, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
+    return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
   })
   const named = (name: string) => known(all[ids.indexOf(idOf(name))], 'a replica')
   /** What the client is told: the value, that it was written, or the trouble. */
@@ -87,8 +97,8 @@ function replicas() {
     return value ? readUtf8(value) : null
   }
   const a = named('n1')
-  const put = (text: string) =>
-    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: NO_MOMENT }, 90))
+  const put = (text: string, more = {}) =>
+    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: NO_MOMENT, ...more }, 90))
   const get = (more = {}) => told(a.kv.get({ ...apple, ...more }, 90))
   return { a, b: named('n2'), c: named('n3'), down, put, get }
 }
@@ -128,8 +138,12 @@ test.each([
   ])
 })
 
-test('no write is acknowledged over a damaged row that may be stamped later', async () => {
-  const { a, b, down, put, get } = replicas()
+test.each([
+  ['wins where all stores know their stamps', true, ['written', '0.95']],
+  ['is refused otherwise', false, ['refused', '0.80']],
+])('a write over a damaged row that may be stamped later %s', async (_, isKnown, told) => {
+  const { a, b, c, down, put, get } = replicas()
+  if (!isKnown) c.versions.moment = () => LAST_MOMENT
   for (const { versions } of [a, b]) await versions.put(row(NOON + 24 * AHEAD_MAX, '0.80'))
   await a.versions.moment()
   a.storage.isDamaged = true
@@ -137,6 +151,74 @@ test('no write is acknowledged over a damaged row that may be stamped later', as
   await put('0.90')
   const wrote = await put('0.95')
   down.clear()
-  expect([wrote, await get()]).toEqual(['refused', '0.80'])
+  expect([wrote, await get()]).toEqual(told)
   expect([await put('0.99'), await get()]).toEqual(['written', '0.99'])
+})
+
+test('no store gets a bound above its stamps while an older release may come back to it', async () => {
+  const { a, b, down, put } = replicas({ features: 3 })
+  await put('0.80')
+  a.storage.isDamaged = true
+  down.add(b.id)
+  await put('0.90')
+  expect([await put('0.95'), await a.storage.get(LATEST_KEY)]).toEqual(['written', undefined])
+})
+
+test('the refused write of another lock stays off a replica that has just started', async () => {
+  const { c, down, put, get } = replicas()
+  down.add(c.id)
+  expect(await put('0.80', { fence })).toBe('written')
+  down.clear()
+  c.node.trusted = false
+  expect(await put('0.95', { fence: { lock: 'other', token: 9 } })).toBe('guarded')
+  c.node.trusted = true
+  expect(await get({ level: 'ALL' })).toBe('0.80')
+})
+
+test('an agent that has just started has the write of a holder on its disk when it answers', async () => {
+  const { a, down, put } = replicas()
+  down.add(a.id)
+  await put('0.80', { fence })
+  down.clear()
+  a.node.trusted = false
+  expect(await put('0.95', { fence })).toBe('written')
+  const held = await a.storage.get(row(0, null).key)
+  expect(held && readVersion(held)?.value).toEqual(encodeUtf8('0.95'))
+})
+
+test('a late answer counts for no later step of a request', async () => {
+  const { c, get } = replicas({
+    delay: (to, ask) => {
+      if (ask.kind !== 'write') return undefined
+      if (isUnderLock(ask.entry.value)) return 1000
+      return to === idOf('n3') ? 30 : undefined
+    },
+  })
+  await c.versions.put(row(NOON - 9000, 'half done'))
+  expect(await get({ fence })).toBe('timeout')
+})
+
+test('a replica was away while clocks were minutes ahead: rows are written at level 3', async () => {
+  const { a, b, put, get } = replicas({ features: 3 })
+  const promised = raised({ promise: NOON + AHEAD_MAX / 2 })
+  for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+  expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
+})
+
+test('a write wins over a stamp in the future that only a slow replica can still read', async () => {
+  const { a, b, c, put, get } = replicas({ delay: (to) => (to === idOf('n3') ? 20 : undefined) })
+  for (const { versions } of [a, b, c]) {
+    await versions.put(row(NOON + 24 * AHEAD_MAX, '0.80'))
+    await versions.moment()
+  }
+  a.storage.isDamaged = b.storage.isDamaged = true
+  expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
+})
+
+test('a new token reads a row for which the last one was shown while clocks were far ahead', async () => {
+  const { a, b, put, get } = replicas()
+  await put('0.80')
+  const stamp = { millis: NOON + 24 * AHEAD_MAX, counter: 0, hostId: a.id }
+  for (const { versions } of [a, b]) await versions.bid(row(0, null).key, { ...fence, stamp })
+  expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
 })

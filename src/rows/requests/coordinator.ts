@@ -445,6 +445,8 @@ type Success =
       readonly kind: 'row'
       readonly value: Uint8Array | null
       readonly repaired: readonly HostId[]
+      /** Of a look: a damaged copy has counted among the answers, so the row may have had a newer version. */
+      readonly isDamaged?: true
     }
   /** No stamp that was acknowledged or read before the operation began is later. */
   | { readonly kind: 'moment'; readonly latest: Moment }
@@ -497,6 +499,7 @@ function lookAttempt(ask: LookAsk, needs: readonly Need[], audience: Replicas): 
   const tally = new Tally(needs)
   let newest: Uint8Array | null = null
   let latest = NO_MOMENT
+  let hasDamaged = false
   return {
     tally,
     wakeAt: NEVER,
@@ -507,6 +510,7 @@ function lookAttempt(ask: LookAsk, needs: readonly Need[], audience: Replicas): 
         newest = newest === null ? answer.value : joined(newest, answer.value)
       // Over a damaged row the replica takes only what comes after all that it can have been.
       const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED && ask.kind === 'read'
+      hasDamaged ||= isDamaged
       const isTold = isDamaged || answer?.kind === 'row' || answer?.kind === 'moment'
       if (isTold) tally.accept(by)
       else tally.refuse(by)
@@ -515,7 +519,7 @@ function lookAttempt(ask: LookAsk, needs: readonly Need[], audience: Replicas): 
     success: () =>
       ask.kind === 'moment'
         ? { kind: 'moment', latest }
-        : { kind: 'row', value: newest, repaired: [] },
+        : { kind: 'row', value: newest, repaired: [], ...(hasDamaged && { isDamaged: true }) },
   }
 }
 

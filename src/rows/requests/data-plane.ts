@@ -223,7 +223,10 @@ export abstract class Plane<Caller, Effect> {
         : undefined
     const stamps = { stamped, next: () => this.nextStamp() }
     const target = { level, key, fence }
-    const steps = writing(target, stamps, this.knowsMoments, entry, again !== undefined)
+    // A disk that is not trusted yet cannot say in time that it has kept the token alone, and would lack the write. So the
+    // holder looks at the row first.
+    const isBlind = this.knowsMoments && (fence === null || this.ring.trusted)
+    const steps = writing(target, stamps, isBlind, entry, again !== undefined)
     return this.begin(steps, { until, writes: true, ...(entry && { tried: entry }) }, now, fence)
   }
 
@@ -366,10 +369,11 @@ export abstract class Plane<Caller, Effect> {
   private answered(call: Serial, answer: Answer | undefined): void {
     const found = this.calls.get(call)
     this.calls.delete(call)
-    this.late.delete(call)
+    // The operation may be at another step by now, which has asked something else.
+    const isLate = this.late.delete(call)
     if (found === undefined) return
     const { attempt, operation, to, ask } = found
-    const coordinator = this.operations.get(operation)?.coordinator
+    const coordinator = isLate ? undefined : this.operations.get(operation)?.coordinator
     if (coordinator !== undefined)
       this.fromCoordinator(operation, coordinator.answered(to, attempt, answer, this.now))
     else if (answer?.kind === 'open' && ask.kind === 'write') {

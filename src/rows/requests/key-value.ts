@@ -478,7 +478,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     // The damaged row may have had a fencing token. Then the newer stamp does not decide.
     if (await versions.knowsGuards()) throw error
     // Or a stamp from a clock that was ahead, under which the replicas that are down would hide this write.
-    const { millis } = await versions.moment()
+    // Asked earlier, the store would write down a bound that an older release does not raise.
+    const { millis } = this.plane.knowsMoments ? await versions.moment() : LAST_MOMENT
     if (millis < LAST_MOMENT.millis && millis > millisIn(entry.value) + ANSWER) throw error
     const taken = await versions.replace(entry.key, entry.value, effect.origin)
     if (taken.kind === 'written') this.mender.overwritten(entry.key)

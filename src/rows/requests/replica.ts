@@ -177,7 +177,7 @@ export class Replica<Caller> {
     if (this.busy.size >= BUSY_MAX) return this.answer(waiting, refused('it is busy'))
     const ticket = ++this.tickets
     this.busy.set(ticket, { caller, request, until, under: this.newest })
-    this.effects.push(taskOf(request.ask, ticket, caller, trusted))
+    this.effects.push(taskOf(request.ask, ticket, caller))
   }
 
   private get newest(): RingRecord | undefined {
@@ -251,21 +251,16 @@ function taskOf<Caller>(
   ask: Ask,
   ticket: Ticket,
   by: Caller,
-  isTrusted: boolean,
 ): Extract<ReplicaEffect<Caller>, { readonly ticket: Ticket }> {
   if (ask.kind === 'read') return { kind: 'read', ticket, key: ask.key }
   if (ask.kind === 'bid') return { kind: 'bid', ticket, key: ask.key, bid: ask.bid }
   if (ask.kind === 'moment') return { kind: 'moment', ticket }
-  return { kind: 'write', ticket, entry: ask.entry, origin: originOf(ask, isTrusted), by }
+  return { kind: 'write', ticket, entry: ask.entry, origin: originOf(ask), by }
 }
 
-/** A disk that is not trusted promises nothing, so it takes a holder's write whether the lock guards the row or not. */
-function originOf(
-  { repairs, follows }: Extract<Ask, { kind: 'write' }>,
-  isTrusted: boolean,
-): Origin {
+function originOf({ repairs, follows }: Extract<Ask, { kind: 'write' }>): Origin {
   if (repairs === true) return 'copy'
-  return follows === true && isTrusted ? 'holder' : 'client'
+  return follows === true ? 'holder' : 'client'
 }
 
 /** An engine that is away or has too few descriptors fails too, with a disk that is well. */

@@ -13,14 +13,12 @@
  *   of a former holder that only some replicas have can come to light later.
  */
 import type { Level } from '../../base/level.js'
-import type { Millis } from '../../base/machine.js'
 import type { Operation, Outcome } from './coordinator.js'
 import { compareStamps, joined, levelWithFence, refusal } from '../store/guard.js'
-import { isTooFarAhead, LAST_MOMENT, NO_MOMENT, type Moment } from '../hybrid-clock.js'
+import { LAST_MOMENT, later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 import type { Ask } from './request.js'
 import {
   hasGuard,
-  millisIn,
   readVersion,
   versionBytes,
   type Fence,
@@ -84,10 +82,13 @@ export function* writing(
 ): RequestSteps {
   const { key, fence } = target
   let entry = tried
+  /** As late as any version that a damaged copy can have had, as far as the replicas know. */
+  let latest = NO_MOMENT
   if (entry === undefined && knowsMoments) {
     const said = yield operation(target, { kind: 'moment', key })
     if (said.kind !== 'moment') return said
     entry = stamps.stamped(said.latest, false)
+    if (said.latest.millis < LAST_MOMENT.millis) latest = said.latest
   }
   // Below MOMENTS_LEVEL replicas refuse a write as late if another one has followed it after a minute.
   let isRead = !knowsMoments && repeats && fence === null
@@ -107,7 +108,8 @@ export function* writing(
       const held = heldIn(found)
       const refused = refusedBy(found, fence)
       if (refused !== undefined) return refused
-      entry ??= stamps.stamped(held?.stamp ?? NO_MOMENT, true)
+      const unread = found.isDamaged === true ? latest : NO_MOMENT
+      entry ??= stamps.stamped(later(held?.stamp ?? NO_MOMENT, unread), true)
       if (entry === undefined) return NO_LATER_STAMP
       if (isRead && held !== undefined && isOver(entry, held))
         return yield* doneBy(target, entry, found)
@@ -127,7 +129,7 @@ export function* writing(
     if (sent.kind === 'open') continue
     if (sent.kind !== 'failed') return sent
     const { late, doubt = false } = sent
-    if (late !== undefined && !isSpread && doubt && isAhead(late, entry)) {
+    if (late !== undefined && !isSpread && doubt) {
       // A replica that was away while the clocks were wrong lacks the promise of the others, and takes every write first.
       // The stamp must stay then. A read brings the version to the others as a copy, and they confirm what they hold.
       isSpread = true
@@ -135,7 +137,7 @@ export function* writing(
       if (found.kind !== 'row') yield operation(target, { kind: 'read', key })
       continue
     }
-    if (late !== undefined && !isSpread && !doubt) {
+    if (late !== undefined && !isSpread) {
       // The replicas have promised a round of repair to take no new write of that time.
       if (repeats && fence === null) {
         const found = yield operation(target, { kind: 'read', key })
@@ -205,11 +207,6 @@ function operation({ level, fence }: RowTarget, ask: Ask): Operation {
 
 function readOfAll(key: Uint8Array): Operation {
   return { level: 'ALL', ask: { kind: 'read', key } }
-}
-
-/** Whether a promise was made by clocks that were far ahead of the one that has stamped a write. */
-function isAhead(promise: Millis, { value }: Entry): boolean {
-  return isTooFarAhead({ millis: promise, counter: 0 }, millisIn(value))
 }
 
 // Rows that a lock guards.
