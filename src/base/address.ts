@@ -30,6 +30,12 @@ export function isLoopback(host: string): boolean {
   return host === '::1' || host === 'localhost' || /^127(\.\d{1,3}){3}$/.test(host)
 }
 
+/** Whether two nodes are on one host, which has many addresses of loopback. */
+export function isSameHost(one: Address, other: Address): boolean {
+  const [a = '', b = ''] = [one, other].map((each) => splitAddress(each)?.host)
+  return a === b || (isLoopback(a) && isLoopback(b))
+}
+
 export function joinAddress(host: string, port: number): Address {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import { answers } from './answers.js'
 import { ClientError } from './client-error.js'
 import { doorsIn } from './doors.js'
+import { MEANT_HOST } from './meant.js'
 import { jsonIn, request, type RequestOptions, type Via } from './request.js'
 import { viaOf } from './socket.js'
 
@@ -44,8 +45,8 @@ export class Agents {
   private readonly options: AgentsOptions
   /** The one that answered last. */
   private last: string | undefined
-  /** URLs of the other agents, as the cluster tells them; bounded by its members. */
-  private others: readonly string[] = []
+  /** The host ids of the other agents by their URLs, as the cluster tells them; bounded by its members. */
+  private others: ReadonlyMap<string, string> = new Map()
   /** When `others` was last asked for. */
   private learned = -Infinity
   /** When agents said that they stop; bounded by those that are known. */
@@ -111,11 +112,16 @@ export class Agents {
   next(tried: ReadonlySet<string>, first?: string): string | undefined {
     const since = performance.now() - STOPPING_MS
     const silentAt = (url = ''): number => this.silent.get(url) ?? -1
-    const all = [this.last, ...this.options.urls, ...this.others]
+    const isKnown = (url: string): boolean =>
+      this.options.urls.includes(url) || this.others.has(url)
+    const all = [this.last, ...this.options.urls, ...this.others.keys()]
     if (this.silent.size > 0) all.sort((a, b) => silentAt(a) - silentAt(b))
     return [first, ...all].find(
       (url) =>
-        url !== undefined && !tried.has(url) && (this.stopping.get(url) ?? -Infinity) <= since,
+        url !== undefined &&
+        isKnown(url) &&
+        !tried.has(url) &&
+        (this.stopping.get(url) ?? -Infinity) <= since,
     )
   }
 
@@ -128,9 +134,18 @@ export class Agents {
   async one(url: string, path: string, question: RequestOptions): Promise<Response> {
     const token = this.options.token()
     const shown = token === undefined ? {} : { authorization: `Bearer ${token}` }
-    const headers = { ...shown, ...question.headers }
+    // An address that the cluster has told may be that of another cluster's agent by now.
+    const hostId = this.options.urls.includes(url) ? undefined : this.others.get(url)
+    const meant = hostId === undefined ? {} : { [MEANT_HOST]: hostId }
+    const headers = { ...shown, ...meant, ...question.headers }
     const via = this.options.via ?? viaOf(url, this.options.fetch)
-    return request(url, via, path, { ...question, headers })
+    try {
+      return await request(url, via, path, { ...question, headers })
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'agent.other') throw error
+      const message = `The agent that was at ${url} is gone, and another one answers there.`
+      throw new ClientError({ code: 'agent.absent', message }, 0, error)
+    }
   }
 
   /** Asks where the other agents are, so that some are known when this one is gone. */

@@ -1,5 +1,5 @@
 /** Where the agents of other nodes answer, as the asked one knows it. */
-import { isLoopback, splitAddress } from '../base/address.js'
+import { isLoopback, isSameHost, splitAddress } from '../base/address.js'
 import { agentUrl, API_FACT, socketPathOf } from './address.js'
 import type { GossipMember, GossipTable } from './answers.js'
 
@@ -13,7 +13,7 @@ export function doorOf(member: GossipMember, { members }: GossipTable, asked: st
   const api = splitAddress(told)
   if (api === undefined) return { closed: 'it does not tell where its API is' }
   const self = members.find((each) => each.self)
-  const sameHost = self !== undefined && hostOf(self.address) === hostOf(member.address)
+  const sameHost = self !== undefined && isSameHost(self.address, member.address)
   const near = sameHost && isOnThisHost(asked)
   if (isLoopback(api.host) && !near)
     return { closed: `its API listens on its own host alone, at ${told}` }
@@ -21,19 +21,28 @@ export function doorOf(member: GossipMember, { members }: GossipTable, asked: st
   return { url: agentUrl(asked.startsWith('https:') ? `https://${told}` : told) ?? told }
 }
 
-/** The URLs of all agents that are there and can be asked from here. */
-export function doorsIn(table: GossipTable, asked: string): string[] {
-  return table.members
-    .filter(({ gone, liveness }) => gone === null && liveness === 'up')
-    .map((member) => doorOf(member, table, asked))
-    .flatMap((door) => ('url' in door ? [door.url] : []))
+/**
+ * The host ids of all agents that are there and can be asked from here, by their URLs. Those in the datacenter of the
+ * asked one come first: LOCAL_QUORUM means another thing elsewhere.
+ */
+export function doorsIn(table: GossipTable, asked: string): ReadonlyMap<string, string> {
+  const present = table.members.filter(({ gone }) => gone === null)
+  const up = present.filter(({ liveness }) => liveness === 'up')
+  const here = present.find(({ self }) => self)?.dc
+  const distance = ({ dc }: GossipMember): number => (dc === here ? 0 : 1)
+  // An agent that hears no other one may be cut off itself.
+  const there = up.length > 1 ? up : present
+  return new Map(
+    there
+      .sort((a, b) => distance(a) - distance(b))
+      .flatMap((member) => {
+        const door = doorOf(member, table, asked)
+        return 'url' in door ? [[door.url, member.hostId]] : []
+      }),
+  )
 }
 
 function isOnThisHost(url: string): boolean {
   const isSocket = socketPathOf(url) !== undefined
   return isSocket || isLoopback(new URL(url).hostname.replace(/^\[|\]$/g, ''))
-}
-
-function hostOf(address: string): string | undefined {
-  return splitAddress(address)?.host
 }

@@ -1,5 +1,5 @@
 /** Following a stream of server-sent events, from agent to agent or of one alone. */
-import type { Agents, QuestionTo } from './agents.js'
+import { isOwnLack, type Agents, type QuestionTo } from './agents.js'
 import { ClientError } from './client-error.js'
 import { EventParser, type StreamedEvent } from './event-parser.js'
 import { textOf } from './open-text.js'
@@ -88,9 +88,10 @@ export async function* follow(
   }
 }
 
-/** Whether an error may pass by itself: nobody answers, or the agent stops or has no room. */
-function isPassing({ status }: ClientError): boolean {
-  return status === 0 || status === 408 || status >= 500
+/** Whether an error may pass by itself: nobody answers, or the agent stops, has no room or is in no ring yet. */
+function isPassing(error: ClientError): boolean {
+  const { status } = error
+  return status === 0 || status === 408 || status >= 500 || isOwnLack(error)
 }
 
 /** Read again: it may have been aborted meanwhile. */

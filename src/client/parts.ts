@@ -35,14 +35,17 @@ export function dictionary<Key extends v.GenericSchema<string>, Value extends v.
       const given = dataset.value
       const read = record['~run'](dataset, config)
       if (!read.typed || typeof given !== 'object' || given === null) return read
-      for (const [name, each] of Object.entries(given))
-        if (!Object.hasOwn(read.value, name) && v.is(value, each))
-          Object.defineProperty(read.value, name, {
-            value: each,
-            enumerable: true,
-            writable: true,
-            configurable: true,
-          })
+      for (const [name, each] of Object.entries(given)) {
+        if (Object.hasOwn(read.value, name)) continue
+        const { issues } = value['~run']({ value: each }, config)
+        if (issues) return { typed: false, value: given, issues }
+        Object.defineProperty(read.value, name, {
+          value: each,
+          enumerable: true,
+          writable: true,
+          configurable: true,
+        })
+      }
       return read
     },
   }

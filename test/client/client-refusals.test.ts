@@ -2,6 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import fc from 'fast-check'
 import { API_FACT } from '../../src/client/address.js'
+import { MEANT_HOST } from '../../src/client/meant.js'
 import { Client } from '../../src/client/index.js'
 
 /** What an agent does with a request for a row. */
@@ -18,13 +19,15 @@ type Mood = keyof typeof moods
 const json = (status: number, body: object): Response =>
   new Response(JSON.stringify(body), { status, headers: { 'content-type': 'application/json' } })
 
-function gossipOf(count: number, asked: number): object {
+/** @param unlike what is otherwise of some members, by their place */
+function gossipOf(count: number, asked: number, unlike: readonly object[] = []): object {
   const member = (place: number): object => {
     const text = `127.0.0.1:${place + 1}`
     const known = { hostId: `${place}`, name: `${place}`, address: text, dc: 'd', rack: 'r' }
     const seen = { liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null }
     const facts = [{ key: API_FACT, version: 1, size: text.length, text }]
-    return { ...known, ...seen, version: 1, ring: null, self: place === asked, facts }
+    const all = { ...known, ...seen, version: 1, ring: null, self: place === asked, facts }
+    return { ...all, ...unlike[place] }
   }
   return { members: Array.from({ length: count }, (_, place) => member(place)) }
 }
@@ -35,23 +38,32 @@ const read = { ...row, found: true, value: 'v', encoding: 'utf8' }
 /** Agents on ports 1, 2 and so on, in the mood that is set last. */
 class Played {
   moods: readonly Mood[] = []
-  writes = 0
+  /** How gossip tells of them. */
+  unlike: readonly object[] = []
+  /** The host ids of those who listen, unless that is their place. */
+  hostIds: readonly string[] = []
+  /** The ports of those that have written. */
+  readonly writers: number[] = []
 
   readonly fetch = (url: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const { port, pathname } = new URL(url instanceof Request ? url.url : url)
-    const mood = moods[this.moods[Number(port) - 1] ?? 'is gone']
+    const place = Number(port) - 1
+    const mood = moods[this.moods[place] ?? 'is gone']
     if (typeof mood === 'string') {
       const cause = Object.assign(new Error(mood), { code: mood, syscall: 'connect' })
       return Promise.reject(new TypeError('fetch failed', { cause }))
     }
+    const meant = new Headers(init?.headers).get(MEANT_HOST)
+    if (meant !== null && meant !== (this.hostIds[place] ?? `${place}`))
+      return Promise.resolve(json(409, { error: { code: 'agent.other', message: '', next: '' } }))
     if (pathname === '/v1/gossip')
-      return Promise.resolve(json(200, gossipOf(this.moods.length, Number(port) - 1)))
+      return Promise.resolve(json(200, gossipOf(this.moods.length, place, this.unlike)))
     if (mood !== undefined) {
       const [status, code] = mood
       return Promise.resolve(json(status, { error: { code, message: code, next: '' } }))
     }
     if (init?.method !== 'PUT') return Promise.resolve(json(200, read))
-    this.writes++
+    this.writers.push(Number(port))
     return Promise.resolve(json(200, row))
   }
 }
@@ -71,9 +83,9 @@ test('a request is answered as long as any agent that is known can, and written 
       for (const { all, able } of rounds) {
         played.moods = all.map((each, place) => (place === able ? 'answers' : each))
         expect((await client.get('k', 'x')).value).toBe('v')
-        const before = played.writes
+        const before = played.writers.length
         await client.put('k', 'x', 'v')
-        expect(played.writes).toBe(before + 1)
+        expect(played.writers).toHaveLength(before + 1)
       }
     }),
   )
@@ -196,4 +208,41 @@ test('a wait for a lock that is longer than agents count has no end', async () =
   const first = jest.fn<typeof fetch>(() => Promise.reject(new Error('no answer')))
   await beside(first).lock('a', { wait: Number.MAX_SAFE_INTEGER })
   expect(first.mock.calls[0]?.[0]).toBe('http://127.0.0.1:1/v1/locks/a')
+})
+
+test.each([
+  ['not to a stranger at an address that it was told', { hostIds: ['0', 'stranger'] }, 3],
+  ['to one of the same datacenter first', { unlike: [{}, { dc: 'far' }] }, 3],
+  ['to one on another address of loopback', { unlike: [{}, { address: '127.0.0.2:2' }] }, 2],
+  [
+    'also where its agent was cut off from all',
+    { unlike: [{}, { liveness: 'down' }, { liveness: 'down' }] },
+    2,
+  ],
+])('a client whose agent is gone turns to another: %s', async (_, how, port) => {
+  const played = Object.assign(new Played(), how)
+  played.moods = ['answers', 'answers', 'answers']
+  const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
+  await client.get('k', 'x')
+  await new Promise((resolve) => setImmediate(resolve))
+  played.moods = ['is gone', 'answers', 'answers']
+  await client.put('k', 'x', 'v')
+  expect(played.writers).toEqual([port])
+})
+
+test('a watch goes on over an agent that starts anew, and is in no ring for a moment', async () => {
+  const recordOf = (epoch: number): Response =>
+    new Response(
+      `id: ${epoch}\nevent: record\ndata: ${JSON.stringify({ epoch, digest: '', why: [], members: [] })}\n\n`,
+    )
+  const ringless = json(409, { error: { code: 'ring.none', message: '', next: '' } })
+  const answers = [recordOf(1), ringless, recordOf(2)]
+  const fetch = (url: string | URL | Request): Promise<Response> => {
+    const isWatch = typeof url === 'string' && url.endsWith('/v1/watch')
+    return Promise.resolve((isWatch ? answers.shift() : undefined) ?? json(200, gossipOf(1, 0)))
+  }
+  const records = new Client({ agents: '127.0.0.1:1', fetch }).watch()
+  expect((await records.next()).value).toMatchObject({ epoch: 1 })
+  expect((await records.next()).value).toMatchObject({ epoch: 2 })
+  await records.return(undefined)
 })

@@ -26,6 +26,7 @@ import { LOCK_NAME_BYTES } from '../../cluster/locks/lock.js'
 import { GUARD_LEVEL } from '../../cluster/record/features.js'
 import { nameIn, type RingRecord } from '../../cluster/record/record.js'
 import { after } from '../system/clock.js'
+import { within } from '../system/deferred.js'
 import type { KeyValue, Wrote } from '../../rows/requests/key-value.js'
 import { Room, type Rooms } from '../../base/room.js'
 import { HttpAnswer } from './answer.js'
@@ -62,6 +63,9 @@ export const AHEAD_BYTES = 1024 * 1024
 const ROW: number = 64 * 1024
 /** Letters of a long answer that are sent in one piece. */
 export const PIECE: number = 64 * 1024
+
+/** Milliseconds after which a space is sent in place of a piece: a client takes an agent for gone after twice as many. */
+const QUIET = 5000
 
 /** Bytes of rows that are written and read for clients at a time. */
 export const ROWS_BYTES = 32 * 1024 * 1024
@@ -317,7 +321,7 @@ export async function serveBatch(
   if (!read.success) return malformed('the batch cannot be read', 'See docs/api.md for its shape.')
   // Read no faster than the client takes the answer: a short request may ask for more than fits in memory.
   if ('get' in read.output)
-    return new HttpAnswer(200, piecesOf(kv, asked, read.output.get, rooms, done))
+    return new HttpAnswer(200, spaced(piecesOf(kv, asked, read.output.get, rooms, done)))
   const rows = changesIn(read.output)
   if (rows.some(([key]) => hasHalf(key))) halved()
   const answers = await rooms.work.within(text.length, () => putRows(kv, asked, rows))
@@ -340,6 +344,20 @@ function changesIn(
 function lengthOf(batch: unknown): number {
   const fields = typeof batch === 'object' && batch !== null ? Object.values(batch) : []
   return Math.max(0, ...fields.map((field: unknown) => (Array.isArray(field) ? field.length : 0)))
+}
+
+/** Pieces of JSON, and spaces between them while the next one takes long. */
+async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    for (let next = pieces.next(); ;) {
+      const piece = await within(next, QUIET)
+      if (piece?.done === true) return
+      yield piece?.value ?? utf8.encode(' ')
+      if (piece !== undefined) next = pieces.next()
+    }
+  } finally {
+    await pieces.return(undefined)
+  }
 }
 
 /** The answers to one batch of reads, as text. */

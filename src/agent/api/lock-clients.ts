@@ -6,6 +6,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import { PARTING, SILENCE } from '../../cluster/locks/times.js'
 import { monotonic } from '../system/clock.js'
@@ -28,6 +29,8 @@ export const SESSION_LOCKS = 10_000
 const UNSENT = 4 * 1024 * 1024
 /** Clients end their work after a second without a line: three beats may come late. */
 const BEAT: Millis = 300
+/** Between two looks at a lease that is about to end: within SILENCE it is renewed, or its locks are lost. */
+const LOOK: Millis = 5
 
 /** A stream of JSON objects, one a line. */
 export const LINES: StreamFormat = {
@@ -213,7 +216,11 @@ class Client {
    * this agent meanwhile.
    */
   get mayTrust(): boolean {
-    return this.held.size === 0 || this.locks.host.heldUntil() >= monotonic() + SILENCE
+    return this.held.size === 0 || this.lasts
+  }
+
+  private get lasts(): boolean {
+    return this.locks.host.heldUntil() >= monotonic() + SILENCE
   }
 
   /** @param stop aborted where nobody waits for the answer any more @throws {LockError} */
@@ -222,9 +229,14 @@ class Client {
     this.locks.hasClients = true
     try {
       const lock = await this.locks.lock(name, { ...options, signal: stop.signal })
+      // A client trusts in a grant for as long as in a sign of life.
+      while (!this.lasts && !lock.signal.aborted) await sleep(LOOK)
       // The client was never told that it has the lock.
-      if (stop.signal.aborted) await lock.release()
+      const why: unknown = lock.signal.reason
+      if (stop.signal.aborted || lock.signal.aborted) await lock.release()
       stop.signal.throwIfAborted()
+      if (why instanceof LockError)
+        throw why.code === 'lock.lost' ? new LockError('lock.majority', why.message) : why
       this.keep(lock)
       return lock
     } finally {

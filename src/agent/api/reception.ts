@@ -144,7 +144,8 @@ function unreadable({ code }: NodeJS.ErrnoException): ErrorBody {
   if (code !== 'HPE_HEADER_OVERFLOW')
     return errorBody('request.unreadable', 'This is no request of HTTP/1.1.', 'Send one.')
   const message = `The path and the headers of a request have at most ${maxHeaderSize} bytes.`
-  return errorBody('request.too-long', message, 'Send less: no name is that long.')
+  const next = 'Send less. A row with so long a key is asked for in a batch: POST /v1/kv/KEYSPACE.'
+  return errorBody('request.too-long', message, next)
 }
 
 /** Answers where HTTP made out no request. @param status of HTTP, with its name */

@@ -2,7 +2,7 @@
  * `GET /v1/sd`: where the metrics of all agents are, as Prometheus' `http_sd` reads it. Those that are
  * down stay in it: that a target does not answer is what its `up` is for.
  */
-import { isLoopback, splitAddress } from '../../base/address.js'
+import { isLoopback, isSameHost, splitAddress } from '../../base/address.js'
 import { known } from '../../base/assert.js'
 import type { GossipView } from '../../gossip/view.js'
 import { apiOf } from './api-fact.js'
@@ -28,14 +28,13 @@ export function scrapeTargets(
     members.find((member) => member.self),
     'oneself among the members',
   )
-  const here = splitAddress(self.address)?.host
   const scheme = isSecure ? { __scheme__: 'https' } : {}
   return members
     .filter(({ gone }) => gone === null)
     .flatMap(({ name, address, dc, rack, facts }) => {
       const api = apiOf({ facts }) ?? ''
       const host = splitAddress(api)?.host
-      const isHere = isNear && splitAddress(address)?.host === here
+      const isHere = isNear && isSameHost(address, self.address)
       if (host === undefined || (isLoopback(host) && !isHere)) return []
       // Not `node`, which is a label of metrics that tell of another one.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]

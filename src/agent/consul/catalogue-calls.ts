@@ -3,6 +3,7 @@
  * say of themselves there. The names of the fields are Consul's.
  */
 import * as v from 'valibot'
+import { dictionary } from '../../client/parts.js'
 import type { Millis } from '../../base/machine.js'
 import { wishes } from '../../client/wishes.js'
 import type { ServiceInstance } from '../../cluster/reports/service-facts.js'
@@ -204,7 +205,7 @@ const registered = v.looseObject({
   address: v.optional(v.string(), ''),
   port: v.optional(v.number(), 0),
   tags: v.optional(v.array(v.string())),
-  meta: v.optional(v.record(v.string(), v.string())),
+  meta: v.optional(dictionary(v.string(), v.string())),
   check: v.optional(v.pipe(v.unknown(), v.transform(lowered), check)),
   checks: v.optional(v.array(v.pipe(v.unknown(), v.transform(lowered), check))),
 })

@@ -11,6 +11,8 @@ import { noServices } from '../services/no-services.js'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
 import { monotonic } from '../../../src/agent/system/clock.js'
 import type { MovesAnswer } from '../../../src/client/change-answers.js'
+import { wishes } from '../../../src/client/wishes.js'
+import { scrapeTargets } from '../../../src/agent/api/scrape-targets.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { known } from '../../../src/base/assert.js'
 import { copiesIn, copyFactBytes, COPY_FACT } from '../../../src/cluster/changes/copy-fact.js'
@@ -117,6 +119,7 @@ let stops: string[] = []
 let ready = true
 let refusal: string | undefined
 let ownStore: StoreReplica | undefined
+let voters: FakeVoters
 
 beforeEach(async () => {
   journal = new Journal({ name: 'n1', hostId: view.self }, () => START, 4)
@@ -126,6 +129,7 @@ beforeEach(async () => {
   refusal = undefined
   ring = noRing
   record = undefined
+  voters = new FakeVoters()
   const sources: ApiSources = {
     view: () => seen,
     record: () => record,
@@ -147,7 +151,7 @@ beforeEach(async () => {
       { logLevel: 'info', copyRate: 32 },
       { logLevel: undefined, copyRate: undefined },
     ),
-    locks: new AgentLocks(new FakeVoters()),
+    locks: new AgentLocks(voters),
     streams: 2,
     cleaned: () => 3,
     get ownStore() {
@@ -167,6 +171,7 @@ beforeEach(async () => {
     release: '1.2.3',
     uptime: () => 1.5,
   }
+  voters.hear = (event) => sources.locks.hear(event)
   api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
 })
 
@@ -363,6 +368,43 @@ test('a body over the bound is refused before it is taken in', async () => {
   const body = Buffer.alloc(1024 * 1024 + 1)
   expect((await ask('/v1/facts/load', { method: 'PUT', body })).status).toBe(413)
   expect(commands).toEqual([])
+})
+
+test('a key that is too long for a path is told its way', async () => {
+  const { body } = await ask(`/v1/kv/shop/${'x'.repeat(20_000)}`)
+  expect(body).toMatchObject({ error: { next: expect.stringContaining('POST /v1/kv/KEYSPACE') } })
+})
+
+test.each([
+  ['renewed', 200],
+  ['lost', 503],
+])('a lock whose lease is about to end is told of once that is %s', async (fate, status) => {
+  const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
+  const answer = fetch(`http://${api.address}/v1/locks/a?wait=0`, { method: 'POST' })
+  const told = jest.fn()
+  void answer.then(told)
+  await until(() => lease.mock.calls.length > 2)
+  expect(told).not.toHaveBeenCalled()
+  if (fate === 'lost') voters.lose('a')
+  else lease.mockRestore()
+  expect((await answer).status).toBe(status)
+  await ask('/v1/locks/a?token=1', { method: 'DELETE' })
+  await (await answer).text()
+})
+
+test.each(['prototype', 'constructor'])('%s is a name as any other', (name) => {
+  const change = { kind: 'create', keyspace: 'shop', replication: { dc1: 1, [name]: 1 } }
+  expect(v.parse(wishes.change, change)).toMatchObject(change)
+  expect(v.is(wishes.change, { ...change, replication: { [name]: null } })).toBe(false)
+})
+
+test('agents on several addresses of loopback are scraped from their host', () => {
+  const members = [1, 2].map((i) => {
+    const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
+    return member(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
+  })
+  const from = (isNear: boolean) => scrapeTargets({ ...view, members }, { isNear, isSecure: false })
+  expect([from(true).length, from(false).length]).toEqual([2, 0])
 })
 
 test('a name of a megabyte in a path is refused with a sentence', async () => {

@@ -449,6 +449,32 @@ test('where there is no room each row that was not read says so', async () => {
   expect((await serveBatch(kv('n1'), asked(), put, none)).status).toBe(503)
 })
 
+test('a batch whose rows take long is never silent for as long as a client waits', async () => {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+  try {
+    jest
+      .spyOn(kv('n1'), 'get')
+      .mockImplementation(
+        () => new Promise((resolve) => setTimeout(() => resolve({ kind: 'busy' }), 30_000)),
+      )
+    const { body } = await serveBatch(kv('n1'), asked(), '{"get":["a","b"]}', rooms)
+    const heard = { text: '', at: Date.now(), longest: 0, isOver: false }
+    void (async () => {
+      for await (const piece of body as AsyncIterable<Uint8Array>) {
+        heard.text += Buffer.from(piece).toString()
+        heard.longest = Math.max(heard.longest, Date.now() - heard.at)
+        heard.at = Date.now()
+      }
+      heard.isOver = true
+    })()
+    while (!heard.isOver) await jest.advanceTimersByTimeAsync(1000).then(() => turn())
+    expect(heard.longest).toBeLessThan(10_000)
+    expect(JSON.parse(heard.text)).toMatchObject({ results: [{}, {}] })
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
 test('many large rows are read as fast as they are taken, and never all at once', async () => {
   await putRow(kv('n1'), asked(), 'large', new Uint8Array(ROW_VALUE_BYTES).fill(120))
   const read = jest.spyOn(kv('n1'), 'get')
