@@ -234,7 +234,8 @@ test('the image says how its agent is, whatever that listens on', async () => {
   expect(isWell()).toBe(false)
   await until(isWell)
   await agent.stop('now')
-  await until(() => !isWell())
+  // A process may end at this moment.
+  expect(isWell()).toBe(false)
   rmSync(folder, { recursive: true })
 })
 

@@ -49,18 +49,21 @@ export class SocketEngine implements Engine {
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | null> {
-    const [value = null] = await this.ask('get', key)
+    const [value = null] = await this.ask('get', [key])
     return value
   }
 
   async write(changes: readonly Change[]): Promise<void> {
-    await this.ask('write', ...changes.flatMap(({ key, value }) => [key, value]))
+    await this.ask(
+      'write',
+      changes.flatMap(({ key, value }) => [key, value]),
+    )
   }
 
   /** Asks for one batch after the other, each from where the last one ended, so that the engine needs no cursor. */
   async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
     for (let next = from; ;) {
-      const entries = entriesOf(await this.ask('scan', next, to))
+      const entries = entriesOf(await this.ask('scan', [next, to]))
       const last = entries.at(-1)
       if (last === undefined) return
       yield entries
@@ -69,7 +72,7 @@ export class SocketEngine implements Engine {
   }
 
   async drop({ from, to }: Span): Promise<void> {
-    await this.ask('drop', from, to)
+    await this.ask('drop', [from, to])
   }
 
   async close(): Promise<void> {
@@ -77,10 +80,7 @@ export class SocketEngine implements Engine {
     connection?.end()
   }
 
-  private async ask(
-    call: string,
-    ...fields: readonly FrameField[]
-  ): Promise<readonly FrameField[]> {
+  private async ask(call: string, fields: readonly FrameField[]): Promise<readonly FrameField[]> {
     const message = messageBytes([Buffer.from(call), ...fields])
     const connection = await this.connected()
     const [status, ...results] = await connection.ask(message)

@@ -78,13 +78,20 @@ const COPY = 'Copy the keyring file of another host there, and make no new one.'
 /** The fact of an agent that has a keyring without any key in use: the label of its first key. */
 const NEXT_FACT = 'encryption.next'
 
+/** The shields of this process, one for each agent. They share a listener: Node warns of more than ten. */
+const shields = new Set<KeyedShield>()
+
+/** A process is stopped before its memory is copied, and gets SIGCONT when it goes on, also from a copy. */
+function renewAll(): void {
+  for (const shield of shields) shield.renew()
+}
+
 export class Encryption {
   readonly shield: KeyedShield
   private readonly given: Given
   private readonly say: Log['say']
   private readonly refusals = new Refusals((refused) => this.tell(refused))
   private readonly watch: KeyringWatch
-  private readonly renew = (): void => this.shield.renew()
   private keyring: Keyring
   /** What the file has, where that would cut this agent off from those that it hears. */
   private held: Keyring | undefined
@@ -106,8 +113,8 @@ export class Encryption {
       read: (read) => this.read(read),
       failed: (error) => this.keep(error),
     })
-    // A process is stopped before its memory is copied, and gets this signal when it goes on, also from a copy.
-    process.on('SIGCONT', this.renew)
+    if (shields.size === 0) process.on('SIGCONT', renewAll)
+    shields.add(this.shield)
   }
 
   /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
@@ -146,12 +153,17 @@ export class Encryption {
    * @returns whether it was refused at first
    */
   async waitForWelcome(seeds: readonly Address[]): Promise<boolean> {
-    const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
     for (let wasRefused = false; ; wasRefused = true) {
-      const known = await Promise.all(places.map((to) => this.shield.isKnownTo(to, PATIENCE)))
+      const known = await this.knownTo(seeds)
       if (this.closed || known.includes(true) || !known.includes(false)) return wasRefused
       await sleep(AGAIN, undefined, { ref: false })
     }
+  }
+
+  /** Of each seed whether it knows the key of this node; undefined for one that does not answer. */
+  knownTo(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
+    const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
+    return Promise.all(places.map((to) => this.shield.isKnownTo(to, PATIENCE)))
   }
 
   /**
@@ -176,7 +188,8 @@ export class Encryption {
 
   close(): void {
     this.closed = true
-    process.off('SIGCONT', this.renew)
+    shields.delete(this.shield)
+    if (shields.size === 0) process.off('SIGCONT', renewAll)
     this.watch.close()
     this.exchange?.close()
     this.refusals.close()

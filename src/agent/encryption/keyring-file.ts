@@ -65,7 +65,7 @@ async function contentOf(path: string): Promise<Buffer> {
       throw new OperatorError(
         'keyring.open',
         `The keyring ${path} is open to others (mode ${(mode & 0o777).toString(8)}).`,
-        `Close it with chmod 600 ${path}, and change the keys if somebody may have read them.`,
+        `Close it with chmod 600 ${shellWord(path)}, and change the keys if somebody may have read them.`,
       )
     const { buffer, bytesRead } = await file.read(Buffer.alloc(LARGEST), 0, LARGEST, 0)
     return buffer.subarray(0, bytesRead)

@@ -1,5 +1,6 @@
 /** Says in a file whether an agent is ready, for whoever watches it without asking its API. */
-import { rename, rm, writeFile } from 'node:fs/promises'
+import { unlinkSync } from 'node:fs'
+import { rename, writeFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../base/thrown.js'
 import type { RunningAgent } from '../running.js'
@@ -14,7 +15,11 @@ export async function keepHealthFile(
   warn: (text: string) => void,
 ): Promise<void> {
   const over = new AbortController()
-  const end = (): void => over.abort()
+  const end = (): void => {
+    over.abort()
+    // At once: the process may end in this turn of the event loop.
+    remove(path)
+  }
   ended.then(end, end)
   let isKept = true
   while (!over.signal.aborted) {
@@ -25,7 +30,16 @@ export async function keepHealthFile(
     isKept = failure === undefined
     await sleep(EVERY_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
   }
-  await rm(path, { force: true }).catch(() => undefined)
+  // A write may have been under way.
+  remove(path)
+}
+
+function remove(path: string): void {
+  try {
+    unlinkSync(path)
+  } catch {
+    // It is gone already, or was never written.
+  }
 }
 
 /** Replaces the file, so that no reader sees half of it. @returns why that failed; undefined where it did not */

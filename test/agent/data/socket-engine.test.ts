@@ -47,6 +47,17 @@ test('the bytes are those of the documentation', async () => {
   await engine.close()
 })
 
+test('a write may have more changes than a call has arguments', async () => {
+  const engine = await SocketEngine.open(path())
+  answer = (socket) => {
+    answer = () => undefined
+    socket.write(messageBytes([Buffer.from('ok')]))
+  }
+  const change = { key: Uint8Array.of(1), value: null }
+  await expect(engine.write(Array.from({ length: 90_000 }, () => change))).resolves.toBeUndefined()
+  await engine.close()
+})
+
 test('whoever waits when it dies is told, and the next call finds it again', async () => {
   const engine = await SocketEngine.open(path())
   const write = (): Promise<void> => engine.write([{ key: Buffer.from('a'), value: null }])

@@ -93,6 +93,11 @@ test('a keyring that others can read is refused by agents and commands', async (
     chmodSync(file, mode)
     await expect(openKeyring(file)).rejects.toMatchObject({ code: 'keyring.open' })
   }
+  const spaced = `${file} 2`
+  writeFileSync(spaced, '')
+  chmodSync(spaced, 0o640)
+  const next = expect.stringContaining(`chmod 600 '${spaced}'`)
+  await expect(openKeyring(spaced)).rejects.toMatchObject({ next })
   expect(await murmur('key', 'check', file)).toMatchObject({
     code: 1,
     err: expect.stringContaining(`chmod 600 ${file}`),

@@ -71,10 +71,13 @@ test('a peer with a key that this node lacks, until it has that key', async () =
   writeFileSync(path, one ?? '', { mode: 0o600 })
   writeFileSync(theirs, two ?? '', { mode: 0o600 })
   const given = { encryption: 'require', cluster: 'c' } as const
+  const listeners = process.listenerCount('SIGCONT')
   const encryption = await Encryption.open({ ...given, keyring: path }, silent)
   const peer = await Encryption.open({ ...given, keyring: theirs }, silent)
   encryption.begin({ ...surroundings, isPeer: () => true })
   try {
+    // Node warns of a leak where each of many agents has its own.
+    expect(process.listenerCount('SIGCONT')).toBe(listeners + 1)
     encryption.shield.open(peer.shield.seal(Buffer.from('hello')), '127.0.0.1:1')
     await until(() => found.has('key.unknown'))
     writeFileSync(path, two ?? '')
