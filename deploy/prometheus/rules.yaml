@@ -467,6 +467,15 @@ groups:
           runbook: docs/runbook.md#diskfailing
           agents: '{{ $value }}'
 
+      - alert: state.lost
+        expr: count by (cluster, node, grave) (murmur_findings{code="state.lost"})
+        for: 5m
+        labels: *labels
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node has lost writes to its state'
+          runbook: docs/runbook.md#statelost
+          agents: '{{ $value }}'
+
       - alert: rows.refused
         expr: count by (cluster, node, grave) (murmur_findings{code="rows.refused"})
         for: 1m

@@ -40,7 +40,7 @@ import { checkOpenApi, isBeyondLoopback, isOpenApi } from './health/open-api.js'
 import { errorInWordsOf, inWordsOf, isGiven } from './configuration/origins.js'
 import { checkRingPlace, nameOf } from './configuration/ring-place.js'
 import type { Recorder } from './recording/recorder.js'
-import { checkRows } from './disk/rows-directory.js'
+import { checkRows, isMarked } from './disk/rows-directory.js'
 import { RunningAgent, type Agent } from './running.js'
 import { systemResolver, type Resolver } from './net/seeds.js'
 import { checkServer, lastRequestsOf, type HttpServer } from './process/last-requests.js'
@@ -121,8 +121,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
   const warn = (text: string): void => log.say('warn', text)
   // Undone last first when a later step fails; one entry a step.
   const undo: (() => Promise<void> | void)[] = []
-  /** Whether the data directory and the key stay though they are new, and the start fails. */
-  let isNeeded = false
+  let hasStarted = false
   try {
     const way = hasWayIn(asked) ? await wayInOf(asked) : undefined
     const placed = way?.configuration ?? asked
@@ -141,9 +140,12 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => dns?.close())
     const { opened, configuration: held } = await openWithReleasedNames(placed, misread, warn)
     undo.push(() => opened.database.close())
+    /** Whether the data directory and the key stay though they are new, and the start fails. */
+    const isNeeded = (): boolean =>
+      hasStarted || (opened.restored === null && isMarked(held.dataDir))
     // While the directory is held, for nobody else can have put anything into it.
     undo.push(async () => {
-      if (opened.isMade && !isNeeded) await rm(held.dataDir, { recursive: true, force: true })
+      if (opened.isMade && !isNeeded()) await rm(held.dataDir, { recursive: true, force: true })
     })
     // Only an agent that has its data directory will run. Others would wait for this one to found the ring.
     const neighbours =
@@ -151,7 +153,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => neighbours?.leave())
     const given = neighbours ? among(neighbours, held) : held
     const made = (file: string): void => {
-      undo.push(() => (isNeeded ? undefined : rm(file, { force: true })))
+      undo.push(() => (isNeeded() ? undefined : rm(file, { force: true })))
     }
     const configuration = way
       ? await keepKey({ ...way, configuration: given }, opened, { warn, made })
@@ -177,8 +179,6 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => recorder?.close())
     const data = await dataOf(configuration, self, opened, wires, address, log, options.storage)
     undo.push(() => data?.close())
-    // An engine elsewhere has the id of this directory by now, and would be refused with any other.
-    isNeeded = options.storage !== undefined || configuration.storage !== ''
     const agent = new RunningAgent({
       ...self,
       configuration,
@@ -199,7 +199,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => agent.stop('now'))
     sources.resolve(agent.sources)
     agent.start()
-    isNeeded = true
+    hasStarted = true
     if (options.server !== undefined) tellUrlOf(options.server, agent)
     if (options.signals !== false) handOverAtSignals(agent, closingOf(agent, options.server))
     if (neighbours) void agent.ended.catch(() => undefined).then(() => neighbours.leave())

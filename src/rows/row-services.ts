@@ -116,6 +116,7 @@ export class RowServices {
       journal: parts.journal,
       settings,
       isBusy,
+      hasLost: () => this.catchUp.hasLost,
       copied: (move) => {
         say('info', `All that the movement ${move} brings is here.`)
         command({ kind: 'copied', move })
@@ -191,11 +192,13 @@ export class RowServices {
   /**
    * The disk has lost rows, nobody knows which. By its floors this node would call them deleted, and of two replicas the
    * other would delete them too. So it gives up its floors, and is behind until rounds have raised all of them again.
+   * Copies under way take no floors meanwhile, and their ranges are compared only once their movements have ended.
    *
    * @returns false where this node stops before, or loses rows again
    */
   async regain(): Promise<boolean> {
-    const { versions, time } = this.parts
+    const { versions, sight, time } = this.parts
+    const moves = sight.record?.moves ?? []
     this.regaining.end()
     const stop = (this.regaining = new Stop())
     const waitFor = async (isDone: () => Promise<boolean>): Promise<void> => {
@@ -211,7 +214,7 @@ export class RowServices {
     this.repairer.hasten()
     await waitFor(async () => {
       await this.repairer.refresh()
-      return this.catchUp.provedTo > 0
+      return this.catchUp.provedTo > 0 && !moves.some(({ id }) => sight.isUnderWay(id))
     })
     if (!stop.isOver) this.catchUp.lacks(false)
     return !stop.isOver

@@ -43,7 +43,7 @@ const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/consul/unwritable.test.ts': ['database.unwritable'],
   'test/agent/consul/room.test.ts': ['databases.full'],
   'test/agent/services/agents.test.ts': ['service.failing'],
-  'test/agent/followed.test.ts': ['rows.old-disk', 'locks.old-disk'],
+  'test/agent/followed.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
   'test/agent/data/damaged-rows.test.ts': ['rows.damaged'],
   'simulations/data/workers.ts': ['rows.lost'],
 }

@@ -482,6 +482,7 @@ export const TOLD: readonly FindingCode[] = [
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['locks.old-disk', 'databases.full', 'database.unwritable', 'service.failing'] as const),
+  'state.lost',
 ]
 
 /** All voters of a recovered ring are up, and rest. */

@@ -286,6 +286,7 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
   'key.unknown': 'by hand',
   'keyring.refused': 'by hand',
   'disk.failing': 'by hand',
+  'state.lost': 'by hand',
   'rows.refused': 'by hand',
   'rows.engine': 'by hand',
   'rows.damaged': 'by hand',

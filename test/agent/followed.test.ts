@@ -2,24 +2,23 @@
  * What operators do with a live cluster by the advice of an agent that cannot start or go on, or by habit: one wrong
  * step is named before it harms, and the step that is named leads back.
  */
-import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import {
   cpSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { Store } from '../../src/agent/disk/store.js'
 import { silentLog, type Log } from '../../src/agent/events/log.js'
 import { openDataDirectory } from '../../src/agent/disk/data-directory.js'
+import { noteLoss } from '../../src/agent/disk/lost-state.js'
+import { StateDatabase } from '../../src/agent/disk/state-database.js'
 import { openStopped } from '../../src/agent/disk/recovering.js'
 import { noteEarlier } from '../../src/agent/disk/rows-directory.js'
 import { belongsTo, memberBeside } from '../../src/agent/joining/lone-founder.js'
@@ -28,36 +27,16 @@ import { known } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { USUAL_CLUSTER } from '../../src/gossip/identity.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
+import type { Node } from '../../src/cluster/node.js'
+import { muteIn } from '../../src/cluster/reports/lacking.js'
 import { UNSEATING_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
 import { findingsTold } from '../../src/cluster/reports/findings-fact.js'
 import { until } from '../until.js'
+import { zero } from './data/zeroed-log.js'
+import { ownAgents } from './own-agents.js'
 
-let base = ''
-/** Those started and perhaps not stopped. */
-let agents: Agent[] = []
-
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'murmur-followed-'))
-  agents = []
-})
-
-afterEach(async () => {
-  await Promise.all(agents.map((agent) => agent.stop('now')))
-  rmSync(base, { recursive: true, force: true })
-})
-
-async function start(
-  name: string,
-  given: Readonly<Record<string, unknown>> = {},
-  log?: Log,
-): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', dataDir: join(base, name), api: 'off' }
-  const pace = { probePeriod: 100, gossipPeriod: 50 }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...given }), { log })
-  agents.push(agent)
-  return agent
-}
+const { base, agents, start } = ownAgents({ api: 'off' })
 
 const sizeOf = (agent: Agent): number => agent.ring().members.length
 
@@ -118,7 +97,7 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   const witness = readFileSync(join(old, 'witness.json'), 'utf8')
   writeFileSync(join(old, 'witness.json'), witness.replace(/,"others":\[[^\]]*\]/, ''))
   const say = jest.fn<Log['say']>()
-  const another = await start('a', first, { ...silentLog, say })
+  const another = await start('a', first, { log: { ...silentLog, say } })
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(old), expect.anything())
   await another.stop('now')
   const again = await start('a', { bind: a.address, dataDir: old })
@@ -153,7 +132,7 @@ test('a member that is to replace itself goes on, and says that this does nothin
   await until(() => a.node.status(a.now()).epoch === 1)
   await a.stop('drain')
   const say = jest.fn<Log['say']>()
-  const again = await start('a', { replace: 'a' }, { ...silentLog, say })
+  const again = await start('a', { replace: 'a' }, { log: { ...silentLog, say } })
   expect(again.hostId).toBe(a.hostId)
   // What the only member has is nowhere else: it gets no new disk.
   const steps = [expect.objectContaining({ do: 'mend' })]
@@ -180,7 +159,7 @@ test('an earlier copy of rows is told of after a restart too, and does not repla
   await successor.stop('drain')
   // The flag still stands in the settings of the host, and had its effect.
   const say = jest.fn<Log['say']>()
-  await start('a', asked, { ...silentLog, say })
+  await start('a', asked, { log: { ...silentLog, say } })
   expect(say).not.toHaveBeenCalledWith('warn', expect.anything(), expect.anything())
 })
 
@@ -189,7 +168,7 @@ async function earlier(): Promise<readonly [Agent, Agent]> {
   await cluster()
   const former = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
   await Promise.all(agents.map((agent) => agent.stop('now')))
-  agents = []
+  agents.length = 0
   for (const { name } of former) {
     const stopped = await openStopped(join(base, name))
     const older = encodeRecord({ ...stopped.record.record, features: UNSEATING_LEVEL - 1 })
@@ -222,6 +201,43 @@ test('a disk from before the last locks votes on none, and a restart does not hi
   await until(() => !found().includes('locks.old-disk'))
   await start('b')
   await until(() => found().includes('locks.old-disk'))
+})
+
+/** Stops an agent, and lets its disk lose two writes: the sum that is left fits what is left. */
+async function loseWrites(agent: Agent): Promise<void> {
+  await agent.stop('now')
+  const { database } = await openDataDirectory(join(base, agent.name), USUAL_CLUSTER)
+  for (const key of ['first', 'second']) await database.write([{ key, bytes: Buffer.alloc(600) }])
+  await database.close()
+  zero(join(base, agent.name, 'state'), () => 0)
+}
+
+test('a voter whose state has lost writes to zeros starts, says so, and votes no more', async () => {
+  const [a, b] = await cluster()
+  await until(() => (b.node as Node).lockStanding?.votes === true)
+  await loseWrites(b)
+  const say = jest.fn<Log['say']>()
+  const again = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
+  expect((again.node as Node).lockStanding).toEqual({ votes: false, muted: true })
+  expect(say).toHaveBeenCalledWith('warn', expect.stringMatching(/zeros.*does not vote/))
+  await until(() => findingsTold(a.node.view(a.now())).some(({ code }) => code === 'state.lost'))
+  expect([...muteIn((a.node as Node).ringView())]).toEqual([b.hostId])
+  await again.stop('now')
+  const later = await openDataDirectory(join(base, 'b'), USUAL_CLUSTER)
+  await later.database.close()
+  expect(later).toMatchObject({ hasLost: false, restoredRing: { muted: true } })
+})
+
+test('the only member of a ring goes on voting after such a loss, also if a start ended early', async () => {
+  const a = await start('a', { expect: 1 })
+  await until(() => a.node.status(a.now()).epoch === 1)
+  await loseWrites(a)
+  const directory = join(base, 'a')
+  const onLoss = (log: string): Promise<void> => noteLoss(directory, log)
+  await (await StateDatabase.open(join(directory, 'state'), { onLoss })).database.close()
+  const opened = await openDataDirectory(directory, USUAL_CLUSTER)
+  await opened.database.close()
+  expect(opened).toMatchObject({ hasLost: true, restoredRing: { muted: false } })
 })
 
 test('where all disks are old copies, the newest node votes again once it goes on alone', async () => {
@@ -278,7 +294,7 @@ test('a witness that the disk has refused is written once it can be', async () =
   const obstacle = join(base, 'a', 'witness.json.new')
   mkdirSync(obstacle, { recursive: true })
   const say = jest.fn<Log['say']>()
-  await start('a', {}, { ...silentLog, say })
+  await start('a', {}, { log: { ...silentLog, say } })
   await until(() => say.mock.calls.some(([, text]) => text.includes('witness')))
   rmSync(obstacle, { recursive: true })
   await until(() => existsSync(join(base, 'a', 'witness.json')))

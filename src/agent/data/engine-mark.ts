@@ -4,7 +4,7 @@
  * because a quorum would count its answers for rows that it does not have.
  */
 import { randomUUID } from 'node:crypto'
-import { ifLost } from '../disk/rows-directory.js'
+import { ENGINE_BEGUN, ENGINE_MARK, ifLost } from '../disk/rows-directory.js'
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,9 +16,6 @@ import { keepOut } from './level-storage.js'
 import { valueIn } from './summed-storage.js'
 import type { Sentinel } from './watched-engine.js'
 
-const MARK = 'engine.json'
-/** The name of this file until the engine has the id too. */
-const BEGUN = 'engine.begun.json'
 /** The key of the id in the engine, which sorts before all rows. */
 const KEY = Uint8Array.of(0x21, 0x65)
 /** Stands for an id that the engine has damaged; no id looks like this. */
@@ -32,9 +29,13 @@ const Shape = v.object({
 
 type Mark = v.InferOutput<typeof Shape>
 
-/** The mark of a directory whose rows are in another engine; undefined where there is none. */
-export function engineMark(directory: string): Promise<Mark | undefined> {
-  return readShape(join(directory, MARK), Shape)
+/** The mark of a directory whose rows are in another engine, or were to be; undefined where there is none. */
+export async function engineMark(directory: string): Promise<Mark | undefined> {
+  return (await markIn(directory, ENGINE_MARK)) ?? markIn(directory, ENGINE_BEGUN)
+}
+
+function markIn(directory: string, name: string): Promise<Mark | undefined> {
+  return readShape(join(directory, name), Shape)
 }
 
 /**
@@ -51,7 +52,7 @@ export async function checkEngine(
   anew: readonly AdvisedStep[],
 ): Promise<string> {
   const id = await idIn(storage)
-  const mark = await engineMark(directory)
+  const mark = await markIn(directory, ENGINE_MARK)
   if (mark !== undefined) {
     if (id === undefined) throw empty(name, anew)
     // The disk of the engine has damaged the id. Other replicas do not have it, so it is written again.
@@ -59,15 +60,15 @@ export async function checkEngine(
     else if (id !== mark.id) throw foreign(name)
     return mark.id
   }
-  const begun = await readShape(join(directory, BEGUN), Shape)
+  const begun = await markIn(directory, ENGINE_BEGUN)
   if (id !== undefined ? id !== begun?.id : await holdsAny(storage)) throw foreign(name)
   const fresh = begun?.id ?? randomUUID()
-  await replaceFile(join(directory, BEGUN), `${JSON.stringify({ id: fresh, name })}\n`)
+  await replaceFile(join(directory, ENGINE_BEGUN), `${JSON.stringify({ id: fresh, name })}\n`)
   // A released build would otherwise begin an empty LevelDB here. Both names are on the disk before the engine has the
   // id: should the mark be gone after a loss of power, the engine would pass for that of another node.
   await keepOut(directory)
   await storage.write([{ key: KEY, value: Buffer.from(fresh) }])
-  await rename(join(directory, BEGUN), join(directory, MARK))
+  await rename(join(directory, ENGINE_BEGUN), join(directory, ENGINE_MARK))
   return fresh
 }
 

@@ -1,8 +1,8 @@
 /**
- * Remembers that the log of LevelDB has lost rows, until repair has brought them back. The note is a file of its own:
- * LevelDB deletes the damaged log as it opens, so that the next start would find nothing.
+ * Remembers that the log of LevelDB has lost rows, or that an engine may have, until repair has brought them back. The note
+ * is a file of its own: LevelDB deletes the damaged log as it opens, so that the next start would find nothing.
  */
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { advise } from '../../base/advice.js'
@@ -12,18 +12,27 @@ import type { Log } from '../events/log.js'
 import type { Findings } from '../health/own-findings.js'
 
 const NAME = 'rows-were-lost'
+/** What the note says in place of the name of a log. */
+const ENGINE = 'engine'
 
-const LOST: Finding = {
+const ZEROED: Finding = {
   code: 'rows.lost',
   grave: false,
   what: 'its disk had zeros in place of rows that it had acknowledged; it gets again those that other replicas have',
   ...advise(TEST_DISK),
 }
 
+const RETURNED: Finding = {
+  code: 'rows.lost',
+  grave: false,
+  what: 'its engine was without its rows, and may have an earlier copy now; it gets again those that other replicas have',
+  ...advise('Find out why the engine was without them: it has to keep its rows when it restarts.'),
+}
+
 export class LostRows {
   private readonly directory: string
   private readonly say: Log['say']
-  private recover: (() => void) | undefined
+  private recover: ((finding: Finding) => void) | undefined
 
   constructor(directory: string, say: Log['say']) {
     this.directory = directory
@@ -32,26 +41,45 @@ export class LostRows {
 
   /** Resolves once the note is on the disk. @param log the name of the damaged file */
   readonly found = async (log: string): Promise<void> => {
-    await replaceFile(join(this.directory, NAME), `${log}\n`)
-    await syncFolder(this.directory)
-    this.say(
-      'warn',
-      `The log rows/${log} of this node is damaged: ${LOST.what}. ${LOST.next}`,
-      LOST.steps,
-    )
-    this.recover?.()
+    await this.note(log)
+    const { what, next, steps } = ZEROED
+    this.say('warn', `The log rows/${log} of this node is damaged: ${what}. ${next}`, steps)
+    this.recover?.(ZEROED)
+  }
+
+  /** The engine has rows again. The floors in memory are not theirs, and are given up before anything is judged by them. */
+  readonly back = (): void => {
+    const { what, next, steps } = RETURNED
+    this.say('warn', `This node compares all its rows: ${what}. ${next}`, steps)
+    this.recover?.(RETURNED)
+    // Without the note a restart finds an earlier copy as it does any other.
+    this.note(ENGINE).catch(() => undefined)
   }
 
   /** @param regain has all rows compared anew, and resolves to whether that came to its end */
   begin(findings: Findings, regain: () => Promise<boolean>): void {
     const path = join(this.directory, NAME)
-    this.recover = () => {
-      findings.tell(LOST)
+    this.recover = (finding) => {
+      findings.tell(finding)
       // A note that stays only has the rows compared once more.
       void regain()
         .then((isWhole) => (isWhole ? rm(path) : undefined))
         .catch(() => undefined)
     }
-    if (existsSync(path)) this.recover()
+    if (existsSync(path)) this.recover(notedIn(path))
+  }
+
+  private async note(what: string): Promise<void> {
+    await replaceFile(join(this.directory, NAME), `${what}\n`)
+    await syncFolder(this.directory)
+  }
+}
+
+function notedIn(path: string): Finding {
+  try {
+    return readFileSync(path, 'utf8').trim() === ENGINE ? RETURNED : ZEROED
+  } catch {
+    // That there is a note counts, whatever it says.
+    return ZEROED
   }
 }

@@ -32,6 +32,8 @@ export interface StorageOptions {
   readonly heard: (trouble: StorageError | undefined) => void
   /** See `EngineCare.onCut`. */
   readonly onCut?: () => void
+  /** See `EngineCare.onBack`. */
+  readonly onBack?: () => void
   /** See `LevelOptions.onLoss`. */
   readonly onLoss?: (log: string) => Promise<void>
   /** What an operator does to get the rows from other replicas. */
@@ -64,14 +66,14 @@ export async function openStorage(
 }
 
 async function openEngine(
-  { directory, reserve, heard, onCut }: StorageOptions,
+  { directory, reserve, heard, onCut, onBack }: StorageOptions,
   { name, open }: NamedEngine,
 ): Promise<EngineStorage> {
   const own = join(directory, 'engine')
   await mkdir(own, { recursive: true, mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
     throw storageError(directory, error)
   })
-  const care = { name, heard, room: new DiskReserve(directory, reserve), ...(onCut && { onCut }) }
+  const care = { name, heard, room: new DiskReserve(directory, reserve), onCut, onBack }
   return new EngineStorage(await openedEngine({ name, open }, own), care)
 }
 

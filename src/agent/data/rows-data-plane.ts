@@ -153,7 +153,7 @@ async function openRows(
   { dataDir, dataReserve, storage: name }: Configuration,
   open: OpenEngine | undefined,
   { hear, cut }: RowsHealth,
-  { found: onLoss }: LostRows,
+  { found: onLoss, back: onBack }: LostRows,
   anew: readonly AdvisedStep[],
   time: () => number,
   say: Log['say'],
@@ -163,7 +163,8 @@ async function openRows(
   try {
     const given = open && { name: name || 'of this program', open }
     const engine = given ?? (name === '' ? undefined : await engineFrom(name))
-    const kept = { directory: rowsIn(dataDir), reserve, anew, heard: hear, onCut: cut, onLoss }
+    const told = { heard: hear, onCut: cut, onLoss, onBack }
+    const kept = { directory: rowsIn(dataDir), reserve, anew, ...told }
     const stored = await openStorage(kept, engine)
     opened.push(stored)
     const warn = (text: string): void => say('warn', text)

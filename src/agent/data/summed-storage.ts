@@ -103,6 +103,11 @@ export class SummedStorage implements Storage {
     return this.engine.close()
   }
 
+  /** Forgets the rows in memory: the engine may have others. */
+  protected forget(): void {
+    this.rows.clear()
+  }
+
   private async read(key: Uint8Array): Promise<Uint8Array | null> {
     const { hasOlder } = this
     const stored = await this.engine.get(key)

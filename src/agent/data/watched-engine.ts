@@ -39,7 +39,9 @@ export interface EngineCare {
    * Told that the engine reads or drops only the beginning of a span; it is then asked for the rest. Absent: what the
    * engine does counts, as where it is tried.
    */
-  readonly onCut?: () => void
+  readonly onCut?: (() => void) | undefined
+  /** Told that the sentinel is there again, before further calls go on. The rows may be those of a backup. */
+  readonly onBack?: (() => void) | undefined
 }
 
 /** A scan that ends with fewer rows is not doubted: no engine has so short a page. */
@@ -74,6 +76,8 @@ export class WatchedEngine implements Engine {
   private readonly abandoned: AsyncIterator<unknown>[] = []
   private closed = false
   private sentinel: Sentinel | undefined
+  /** Whether the engine lacked the sentinel when it last answered for it. */
+  private isGone = false
   /** The last look at the sentinel; undefined once the engine has failed, for it may come back as another. */
   private looked: { readonly at: number; readonly done: Promise<void> } | undefined
 
@@ -204,7 +208,10 @@ export class WatchedEngine implements Engine {
     if (sentinel === undefined) return
     const ask = async (): Promise<void> => {
       const objection = sentinel.objection((await this.read(sentinel.key)) ?? undefined)
+      const wasGone = this.isGone
+      this.isGone = objection !== undefined
       if (objection !== undefined) throw this.heard(objection)
+      if (wasGone) this.care.onBack?.()
     }
     const at = monotonic()
     if (this.looked === undefined || at - this.looked.at >= holds) this.looked = { at, done: ask() }
@@ -322,7 +329,11 @@ export class EngineStorage extends SummedStorage {
   private readonly watched: WatchedEngine
 
   constructor(engine: Engine, care: EngineCare) {
-    const watched = new WatchedEngine(engine, care)
+    const onBack = (): void => {
+      this.forget()
+      care.onBack?.()
+    }
+    const watched = new WatchedEngine(engine, { ...care, onBack })
     super(watched)
     this.watched = watched
   }

@@ -19,6 +19,7 @@ import { nameOf } from '../configuration/ring-place.js'
 import { OperatorError } from '../failure.js'
 import { isFull, isOutOfFiles } from './level-file.js'
 import { damagedLog, lacksCurrent } from './log-check.js'
+import { isLossNoted, muteAfterLoss, noteLoss, STATE_LOST } from './lost-state.js'
 import { closeToOthers, PRIVATE_DIRECTORY, PRIVATE_FILE } from './private-files.js'
 import { StateDatabase } from './state-database.js'
 import { earlierIn } from './rows-directory.js'
@@ -37,6 +38,8 @@ export interface Opened {
   readonly witness: Witness | undefined
   /** Its votes or its rows were found to be an earlier copy of themselves. */
   readonly isEarlier: boolean
+  /** Zeros in its log have destroyed writes to its state. */
+  readonly hasLost: boolean
 }
 
 /** For an agent that keeps nothing: its memory is its disk, and ends with it. */
@@ -49,6 +52,7 @@ export function openNothing(): Opened {
     restoredRing: NOTHING_RESTORED,
     witness: undefined,
     isEarlier: false,
+    hasLost: false,
   }
 }
 
@@ -78,24 +82,29 @@ export async function openDataDirectory(
   await closeToOthers(directory, warn)
   try {
     await checkFiles(directory, state, warn)
-    const { database, stored } = await StateDatabase.open(state)
+    const onLoss = (log: string): Promise<void> => noteLoss(directory, log)
+    const { database, stored } = await StateDatabase.open(state, { onLoss })
     try {
       const restored = restoredFrom(stored, directory, cluster)
       checkMemory(witness, restored)
-      const ring = restoreRing(stored)
-      if (ring.kind === 'damaged') throw new Damage(`the entry ${ring.key} cannot be read`)
-      checkFeatures(ring.ring, directory)
+      const read = restoreRing(stored)
+      if (read.kind === 'damaged') throw new Damage(`the entry ${read.key} cannot be read`)
+      checkFeatures(read.ring, directory)
+      const hasLost = isLossNoted(directory)
+      const ring = hasLost
+        ? await muteAfterLoss(directory, database, read.ring, restored?.hostId, witness)
+        : read.ring
+      if (hasLost) warn(lossIn(directory, ring))
       await writeFile(holder, `${process.pid}\n`, { mode: PRIVATE_FILE })
       return {
         database: heldBy(database, holder),
         isMade,
         restored,
-        restoredRing: ring.ring,
+        restoredRing: ring,
         witness,
         isEarlier:
-          ring.ring.muted ||
-          ring.ring.locks.status.muted ||
-          (await earlierIn(directory)) !== undefined,
+          ring.muted || ring.locks.status.muted || (await earlierIn(directory)) !== undefined,
+        hasLost,
       }
     } catch (error) {
       await database.close()
@@ -112,6 +121,11 @@ export async function openDataDirectory(
     }
     throw await known(error, directory, holder)
   }
+}
+
+function lossIn(directory: string, { muted }: RestoredRing): string {
+  const mute = muted ? ' This node does not vote any more: `murmur doctor` says what to do.' : ''
+  return `The data directory ${directory} is damaged: ${STATE_LOST.what}.${mute} ${STATE_LOST.next}`
 }
 
 function isTrouble(error: unknown, trouble: StorageTrouble): boolean {

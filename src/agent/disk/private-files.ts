@@ -12,7 +12,7 @@ export const PRIVATE_FILE = 0o600
 /** What an agent makes in its data directory; anything else there is somebody's own. */
 const OWN = [
   ...['state', 'rows', 'copies', 'witness.json', 'missed.json', 'services.json', 'agent.pid'],
-  ...['left', 'rows-are-earlier', 'rows-were-lost'],
+  ...['left', 'rows-are-earlier', 'rows-were-lost', 'state-was-lost'],
 ]
 /** Has its own rules, and may be a link to a file that others need. */
 const KEYRING = 'keyring'

@@ -13,6 +13,15 @@ export function rowsIn(directory: string): string {
   return join(directory, 'rows')
 }
 
+/** The file with the id that an engine has too, and its name until the engine is known to have it. */
+export const ENGINE_MARK = 'engine.json'
+export const ENGINE_BEGUN = 'engine.begun.json'
+
+/** Whether an engine may have the id of this data directory, and would be refused with any other. */
+export function isMarked(directory: string): boolean {
+  return [ENGINE_BEGUN, ENGINE_MARK].some((name) => existsSync(join(rowsIn(directory), name)))
+}
+
 const EARLIER = 'rows-are-earlier'
 
 /** What `noteEarlier` noted; undefined: nothing, or another disk. */

@@ -3,7 +3,8 @@
  * the next start notices a value that changed on the disk or an entry that vanished from it.
  */
 import { crc32 } from 'node:zlib'
-import { damaged, LevelFile, writeBatch, type LevelDatabase, type Tuning } from './level-file.js'
+import { damaged, LevelFile, writeBatch, type LevelDatabase } from './level-file.js'
+import type { LevelOptions, Tuning } from './level-file.js'
 import type { Database, StateEntry } from './store.js'
 import { Reader, Writer } from '../../base/bytes.js'
 
@@ -31,9 +32,12 @@ export class StateDatabase implements Database {
   }
 
   /** @throws {StorageError} locked, damaged, full or failed */
-  static async open(directory: string): Promise<OpenedState> {
+  static async open(
+    directory: string,
+    told: Pick<LevelOptions, 'onLoss'> = {},
+  ): Promise<OpenedState> {
     // The little that it needs is tried however little room there is.
-    const file = await LevelFile.open(directory, { reserve: 0 }, TUNING)
+    const file = await LevelFile.open(directory, { ...told, reserve: 0 }, TUNING)
     try {
       const stored = await file.read((level) => entriesIn(level, directory))
       return { database: new StateDatabase(file, Checksum.over(stored)), stored }

@@ -12,8 +12,8 @@ const PAUSE: Millis = 500
 /** Before a fact that was refused is published again: those of programs may have left it no room. */
 const AGAIN: Millis = 30_000
 
-/** What was found on a disk and is repaired: nothing ends it, so it is told for a day after the last time. */
-const PAST: readonly FindingCode[] = ['rows.damaged', 'rows.lost']
+/** What was found on a disk, and dealt with: nothing ends it, so it is told for a day after the last time. */
+const PAST: readonly FindingCode[] = ['rows.damaged', 'rows.lost', 'state.lost']
 const DAY: Millis = 86_400_000
 
 /** The findings in the hands of a part that notices a trouble. */

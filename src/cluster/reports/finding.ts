@@ -58,6 +58,7 @@ export const FINDINGS = {
   'tokens.refused': 'a node cannot read its tokens file, or a line of it',
   'address.shut': 'a node no longer listens at one of its addresses',
   'disk.failing': 'a node could not write its state to its disk',
+  'state.lost': 'the disk of a node has lost writes to its state',
   'rows.refused': 'a node refuses rows: its disk is too full, or its store fails',
   'rows.engine': 'the engine under the rows of a node breaks a rule of its contract',
   'replica.behind': 'a replica may lack rows that were written while it was away',
@@ -86,5 +87,5 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
   readonly what: string
 }
 
-/** The advice of `rows.lost`. */
+/** The advice of `rows.lost` and `state.lost`. */
 export const TEST_DISK = 'Test its disk, and whether the disk keeps what it reports as written.'

@@ -69,6 +69,8 @@ export interface MoverParts extends Means {
   readonly settings: MoverSettings
   /** Whether clients are being served: copies give way to them. */
   readonly isBusy?: () => boolean
+  /** Whether the disk has lost rows, perhaps some that the journal counts as copied: a floor would call them deleted. */
+  readonly hasLost?: () => boolean
   readonly time: WorkerClock
   /** Told when all rows of a movement are on the disk here. */
   readonly copied: (move: string) => void
@@ -319,7 +321,8 @@ class RangeCopy {
    */
   private async adopt(bounds: readonly Bounded[], isWhole: boolean): Promise<void> {
     for (const each of bounds) {
-      const change = adopted(each.bounds, isWhole)
+      const change = (held: Bounds): Bounds =>
+        adopted(each.bounds, isWhole && this.parts.hasLost?.() !== true)(held)
       await this.parts.versions.bind([each], (held) => (this.isWanted() ? change(held) : held))
     }
   }

@@ -72,7 +72,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private readonly began: Millis
   /** Set where the rows here were found to be an older copy: up to then they have to be compared, in epoch milliseconds. */
   private earlier: Millis | undefined
-  private hasLost = false
+  /** Whether the disk has lost rows that are not back yet. */
+  hasLost = false
 
   constructor(parts: CatchUpParts) {
     this.parts = parts

@@ -1,10 +1,7 @@
 /** Agents whose rows go missing, until the rows are back. */
-import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { expect, jest, test } from '@jest/globals'
+import { existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { runAgent } from '../../../src/agent/agent.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import type { Agent } from '../../../src/agent/running.js'
@@ -17,33 +14,10 @@ import { ALL_KEYS } from '../../../src/rows/storage.js'
 import { raised } from '../../../src/rows/store/bounds.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { until } from '../../until.js'
+import { ownAgents } from '../own-agents.js'
 import { entriesOf, zero } from './zeroed-log.js'
 
-let base = ''
-let agents: Agent[] = []
-
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'murmur-lost-'))
-  agents = []
-})
-
-afterEach(async () => {
-  await Promise.all(agents.map((agent) => agent.stop('now')))
-  rmSync(base, { recursive: true, force: true })
-})
-
-async function start(
-  name: string,
-  given: object,
-  parts: Parameters<typeof runAgent>[1] = {},
-): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
-  const pace = { probePeriod: 100, gossipPeriod: 50 }
-  const settings = configurationOf({ ...own, ...pace, kv: true, tokens: 1, expect: 2, ...given })
-  const agent = await runAgent(settings, parts)
-  agents.push(agent)
-  return agent
-}
+const { base, agents, start } = ownAgents({ api: '127.0.0.1:0', kv: true, tokens: 1, expect: 2 })
 
 async function post({ api }: Agent, path: string, body: object): Promise<string> {
   const request = { method: 'POST', body: JSON.stringify(body) }

@@ -42,14 +42,16 @@ test.each([
 
 test('an engine that is emptied under an agent gives and takes no rows until they are back', async () => {
   const engine = new MemoryStorage()
-  const heard = jest.fn()
+  const [heard, onBack] = [jest.fn(), jest.fn()]
   const storage = await openStorage(
-    { directory: base, reserve: 0, heard, anew: [] },
+    { directory: base, reserve: 0, heard, onBack, anew: [] },
     { name: './own.mjs', open: () => engine },
   )
   const row = { key: Uint8Array.of(0x30), value: Uint8Array.of(1) }
   await storage.write([row])
   const backup = await entriesOf(engine, ALL_KEYS)
+  const later = { key: Uint8Array.of(0x32), value: Uint8Array.of(2) }
+  await storage.write([later])
   await engine.drop(ALL_KEYS)
   const empty = { trouble: 'damaged', message: expect.stringContaining('is empty now') }
   await expect(entriesOf(storage, ALL_ROWS)).rejects.toMatchObject(empty)
@@ -59,10 +61,14 @@ test('an engine that is emptied under an agent gives and takes no rows until the
   expect(heard).toHaveBeenLastCalledWith(expect.objectContaining(empty))
   expect(await entriesOf(engine, ALL_KEYS)).toEqual([])
 
+  expect(onBack).not.toHaveBeenCalled()
   await engine.write(backup)
   await storage.probe()
   expect(heard).toHaveBeenLastCalledWith(undefined)
   expect(await storage.get(row.key)).toEqual(row.value)
+  // The backup lacks a row.
+  expect(storage.recent(later.key)).toBeUndefined()
+  expect(onBack).toHaveBeenCalledTimes(1)
 
   // Nobody scans, or writes.
   await engine.drop(ALL_KEYS)

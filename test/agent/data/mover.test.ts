@@ -71,6 +71,20 @@ test('all rows of the range come from the replica that loses it, and no others',
   expect(mover.progress()).toEqual([])
 })
 
+test.each([
+  ['the floor of its source', false, 5],
+  ['no floor where its disk has lost rows, which may be those of this copy', true, 0],
+])('a new replica takes %s', async (_, hasLost, floor) => {
+  const [target, source] = [await stage.add('y'), await stage.add('c')]
+  const kept = row('one', 2, 'x')
+  await source.keep([kept])
+  await source.versions.bind([ALL_ROWS], () => ({ promise: 5, floor: 5 }))
+  target.hasLost = hasLost
+  target.mover().begin(copy([{ ...task, range: { left: token(0), right: token(0) } }]))
+  await until(() => target.copied.length === 1, 'copied')
+  expect((await target.versions.boundsNow()).at(kept.key)).toEqual({ promise: 5, floor })
+})
+
 test('no row is replaced by an older one, and none is kept that is older', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const whole = { ...task, range: { left: token(0), right: token(0) } }

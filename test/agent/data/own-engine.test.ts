@@ -332,6 +332,19 @@ test('a first start that fails late leaves nothing running, and does not make th
   server.close()
 })
 
+test('nor does one in which the engine takes the mark, and its answer is lost', async () => {
+  const engine = new Lasting()
+  const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'new'), kv: true }
+  const start = () => runAgent(configurationOf(own), { storage: () => engine })
+  jest.spyOn(engine, 'write').mockImplementationOnce(async (changes) => {
+    await engine.write(changes)
+    throw new Error('connection reset')
+  })
+  await expect(start()).rejects.toThrow(/connection reset/)
+  await expect(runAgent(configurationOf(own))).rejects.toMatchObject({ code: 'rows.other-engine' })
+  await (await start()).stop('now')
+})
+
 test('a scan that broke off while the engine was silent is ended once it answers', async () => {
   const engine = new MemoryStorage()
   let cursors = 0

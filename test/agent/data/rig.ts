@@ -58,6 +58,8 @@ export class DataNode implements CopySight {
   readonly name: string
   /** Is told 1 when it begins to answer a stream, and -1 at its end. */
   onStream: (change: number) => Promise<void> = () => Promise.resolve()
+  /** Whether its disk has lost rows. */
+  hasLost = false
   private readonly stage: Stage
   private readonly server: Server
   private port = 0
@@ -113,6 +115,7 @@ export class DataNode implements CopySight {
       sight: this,
       settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
       copied: (move) => this.copied.push(move),
+      hasLost: () => this.hasLost,
     })
   }
 

@@ -2,33 +2,19 @@
  * Whole agents with keys: a running cluster goes from plain to sealed and from key to key without a
  * false alarm, and whoever has the wrong keys says so and founds nothing.
  */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { expect, test } from '@jest/globals'
+import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runAgent } from '../../../src/agent/agent.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { whoHasKeys } from '../../../src/agent/encryption/one-keyring.js'
 import type { Agent } from '../../../src/agent/running.js'
 import { ENCRYPTION_FACT } from '../../../src/cluster/reports/encryption-fact.js'
 import { findingsTold } from '../../../src/cluster/reports/findings-fact.js'
 import { until } from '../../until.js'
+import { ownAgents } from '../own-agents.js'
 
 const [ONE, TWO] = [`1 ${'1'.repeat(64)}`, `2 ${'2'.repeat(64)}`]
 
-let base = ''
-/** Those started and perhaps not stopped. */
-let agents: Agent[] = []
-
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'murmur-keys-'))
-  agents = []
-})
-
-afterEach(async () => {
-  await Promise.all(agents.map((agent) => agent.stop('now')))
-  rmSync(base, { recursive: true, force: true })
-})
+const { base, agents, start } = ownAgents({ api: 'off' })
 
 /** As an operator changes it: whole, or not at all. */
 function keyring(name: string, ...lines: readonly string[]): string {
@@ -36,14 +22,6 @@ function keyring(name: string, ...lines: readonly string[]): string {
   writeFileSync(`${file}.new`, lines.join('\n'), { mode: 0o600 })
   renameSync(`${file}.new`, file)
   return file
-}
-
-async function start(name: string, given: Readonly<Record<string, unknown>>): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
-  const pace = { probePeriod: 100, gossipPeriod: 50 }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...given }))
-  agents.push(agent)
-  return agent
 }
 
 /** What each says of its keys, as this one has heard it. */
@@ -134,6 +112,18 @@ test('so does a member of the ring that comes back with an old key, and whose se
   const again = await start('c', { keyring: keyring('c', ONE), bind: c?.address, ...rows })
   const found = (): string[] => findingsTold(again.node.view(again.now())).map(({ code }) => code)
   await until(() => found().includes('key.unknown'))
+})
+
+test('a founder whose key a seed knows does not wait for a name service that hangs', async () => {
+  const given = { keyring: keyring('a', ONE), expect: 2 }
+  const a = await start('a', given)
+  const hang = (): Promise<never> => new Promise(() => undefined)
+  const resolver = {
+    addresses: (host: string) => (host === '127.0.0.1' ? Promise.resolve([host]) : hang()),
+    services: hang,
+  }
+  const b = await start('b', { ...given, seeds: ['slow.test:7946', a.address] }, { resolver })
+  await until(() => saidTo(b).length === 2)
 })
 
 test('one that founded a ring of its own, with a key, says who calls it without one', async () => {

@@ -1,0 +1,70 @@
+/**
+ * A state that zeros in its log have set back. It lacks promises as an old disk does, and nobody may have seen them, so the
+ * node mutes itself. A file notes the loss until the state says so too: LevelDB deletes the damaged log as it opens.
+ */
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { advise } from '../../base/advice.js'
+import { encodeUtf8 } from '../../base/utf8.js'
+import { ringKeys, type RestoredRing } from '../../cluster/durable-ring.js'
+import { statusWrite } from '../../cluster/locks/voter.js'
+import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Database, StateEntry } from './store.js'
+import { replaceFile, syncFolder } from './whole-file.js'
+import type { Witness } from './witness.js'
+
+const NAME = 'state-was-lost'
+
+export const STATE_LOST: Finding = {
+  code: 'state.lost',
+  grave: false,
+  what: 'its disk had zeros in place of writes to its state, which may have been votes',
+  ...advise(TEST_DISK),
+}
+
+/** Resolves once the note is on the disk. @param log the name of the damaged file */
+export async function noteLoss(directory: string, log: string): Promise<void> {
+  await replaceFile(join(directory, NAME), `${log}\n`)
+  await syncFolder(directory)
+}
+
+export function isLossNoted(directory: string): boolean {
+  return existsSync(join(directory, NAME))
+}
+
+/**
+ * Stores that this node does not vote any more, and deletes the note. The only member of a ring goes on voting: it has
+ * promised nothing to others, and nobody could take its place.
+ *
+ * @param witness knows the other members also where the state has lost them
+ * @returns the ring as the disk has it now
+ */
+export async function muteAfterLoss(
+  directory: string,
+  database: Database,
+  ring: RestoredRing,
+  hostId: HostId | undefined,
+  witness: Witness | undefined,
+): Promise<RestoredRing> {
+  const { members = [] } = ring.record?.record ?? {}
+  const hasOthers = members.some((each) => each.hostId !== hostId) || !!witness?.others?.length
+  const left = hasOthers ? muted(ring, hostId) : ring
+  if (hasOthers) await database.write(entriesOf(left))
+  await rm(join(directory, NAME))
+  return left
+}
+
+function muted(ring: RestoredRing, hostId: HostId | undefined): RestoredRing {
+  const { since = 0, voters = [], before = [] } = ring.record?.record.locks ?? {}
+  const isSeated = [...voters, ...before].some((each) => each === hostId)
+  const status = { ...ring.locks.status, ...(isSeated && { since, votes: true, muted: true }) }
+  return { ...ring, muted: true, locks: { ...ring.locks, status } }
+}
+
+function entriesOf({ locks }: RestoredRing): StateEntry[] {
+  const [key, bytes] = statusWrite(locks.status)
+  const muting = { key: ringKeys.muted, bytes: encodeUtf8(STATE_LOST.what) }
+  return locks.status.muted ? [muting, { key, bytes }] : [muting]
+}

@@ -1,0 +1,33 @@
+/** Fast agents for the tests of one file. Each test has a folder of its own, and its agents are stopped after it. */
+import { afterAll, afterEach, beforeEach } from '@jest/globals'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { runAgent, type AgentOptions } from '../../src/agent/agent.js'
+import { configurationOf } from '../../src/agent/configuration/configuration.js'
+import type { Agent } from '../../src/agent/running.js'
+
+type Settings = Readonly<Record<string, unknown>>
+
+/** @param usual settings of all these agents */
+export function ownAgents(usual: Settings) {
+  const base = join(mkdtempSync(join(tmpdir(), 'murmur-agents-')), 'test')
+  /** Those started and perhaps not stopped. */
+  const agents: Agent[] = []
+  beforeEach(() => mkdirSync(base))
+  afterEach(async () => {
+    await Promise.all(agents.splice(0).map((agent) => agent.stop('now')))
+    rmSync(base, { recursive: true, force: true })
+  })
+  afterAll(() => rmSync(dirname(base), { recursive: true }))
+
+  /** Its data directory is the folder of its name in `base`. */
+  async function start(name: string, given: Settings = {}, parts?: AgentOptions): Promise<Agent> {
+    const own = { name, bind: '127.0.0.1:0', dataDir: join(base, name) }
+    const pace = { probePeriod: 100, gossipPeriod: 50 }
+    const agent = await runAgent(configurationOf({ ...own, ...pace, ...usual, ...given }), parts)
+    agents.push(agent)
+    return agent
+  }
+  return { base, agents, start }
+}
