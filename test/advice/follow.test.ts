@@ -12,7 +12,7 @@ import { Operator } from '../../simulations/data/advised-operator.js'
 import { Locks, LOCKS } from './locks.js'
 import { Rows } from './rows.js'
 import { recovered, STATES, type Scene } from './states.js'
-import { sample } from '../soak.js'
+import { sample, soaking } from '../soak.js'
 
 /** It asks for more machines than the operator has. */
 const WISH = 'keyspace.few-nodes'
@@ -117,19 +117,19 @@ describe.each(STATES)('$when', (state) => {
   )
   const all = [...ways.values()]
   if (ways.size > 0)
-    test.each(sample(all, all.slice(0, 2)))(
+    test.each(sample(all, all.slice(0, 1)))(
       'as %s tells it, from finding %i on',
       async (name, first) => {
         await follow(state.build(), name, first)
       },
     )
-  const some = sample(all, all.slice(0, 1))
+  if (!soaking) return
   if (ways.size > 1)
-    test.each(some)('with all that %s tells, finding %i first', async (name, first) => {
+    test.each(all)('with all that %s tells, finding %i first', async (name, first) => {
       await follow(state.build(), name, first, true)
     })
   if (downIn(scene).size > 0 && scene.hasNoRing !== true)
-    test.each(some)('the same where those machines are gone: %s, %i', async (name, first) => {
+    test.each(all)('the same where those machines are gone: %s, %i', async (name, first) => {
       const again = state.build()
       await follow({ ...again, gone: downIn(again) }, name, first)
     })

@@ -5,6 +5,7 @@ import { checkBatches, engineContract } from '../../src/rows/contract/engine-con
 import { storageContract } from '../../src/rows/contract/storage-contract.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/rows/storage.js'
+import { sample } from '../soak.js'
 
 function casesOn(made: () => Storage): readonly Case[] {
   return storageContract(() => {
@@ -17,11 +18,9 @@ describe('a store in memory', () => {
   for (const { name, run } of casesOn(() => new MemoryStorage())) test(name, run)
 })
 
-/** The cases that a store fails. */
-async function failedBy(made: () => Storage): Promise<string[]> {
-  const failed: string[] = []
-  for (const { name, run } of casesOn(made)) await run().catch(() => failed.push(name))
-  return failed
+/** Rejects at the first case that a store fails. */
+async function holdToContract(made: () => Storage): Promise<void> {
+  for (const { run } of casesOn(made)) await run()
 }
 
 /** Right but for one planted fault. */
@@ -97,12 +96,12 @@ test('a scan may show what is written meanwhile', async () => {
         }
       }
     })()
-  expect(await failedBy(live)).toEqual([])
+  await expect(holdToContract(live)).resolves.toBeUndefined()
 })
 
 describe('the contract fails a store that', () => {
   for (const [fault, made] of Object.entries(faults))
-    test(fault, async () => expect((await failedBy(made)).length).toBeGreaterThan(0))
+    test(fault, () => expect(holdToContract(made)).rejects.toThrow('expected'))
 })
 
 test('an engine that stores nothing keeps nothing over a reopening, and has lost every batch', async () => {
@@ -179,12 +178,12 @@ describe('of an engine', () => {
 
   test('that cuts long keys, that is what is wrong, however short the keys that it is to take', async () => {
     const name = 'rejects a longer key and all that is written with it, or keeps it whole'
-    for (const keyBytes of [100, 700])
+    for (const keyBytes of sample([100, 700], [700]))
       expect(await failed(() => new CutKeys(), keyBytes)).toEqual([name])
   })
 
   test('whose keys have up to 255 bytes nothing is wrong, if it is to take no longer ones', async () => {
-    for (const keyBytes of [254, 255])
+    for (const keyBytes of sample([254, 255], [255]))
       expect(await failed(() => new ShortKeys(), keyBytes)).toEqual([])
     expect(await failed(() => new ShortKeys(), 256)).toContain('takes a key of 256 bytes')
   })

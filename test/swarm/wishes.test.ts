@@ -4,7 +4,7 @@ import { drawWishes, STORIES } from '../../simulations/data/draw-wishes.js'
 import { runRing } from '../../simulations/data/ring-run.js'
 import { sample } from '../soak.js'
 
-const SEEDS = Array.from({ length: sample(20, 3) }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
 test.each(STORIES)('%s', async (story) => {
   for (const seed of SEEDS) {

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { runPatroni } from './patroni-run.js'
 import { sample } from '../../soak.js'
 
-const SEEDS = sample(300, 3)
+const SEEDS = sample(300, 1)
 const SPAN = 300_000
 
 test('a leader keeps its place while its session lasts, and no read is older than another', async () => {
