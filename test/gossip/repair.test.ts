@@ -153,3 +153,11 @@ test('tables are compared now and then by one who is always late', () => {
   }
   expect(begun).toEqual([0, 10_000, 20_000, 30_000, 40_000, 50_000])
 })
+
+test('a member that is suspected gets what it asks for', () => {
+  const side = sideOf(tableOf(3), 1400)
+  side.members.set(1, 'suspect', 0, 0)
+  const asking = { to: node(1).address, via: 'datagram', row: 1 } as const
+  side.sync.wants([{ about: node(2).tag, after: 0 }], asking)
+  expect(at(sentBy(side), 0).message.rumors).toMatchObject([{ identity: { name: 'n2' } }])
+})

@@ -270,14 +270,14 @@ export class Sync {
       ({ row }) => weigh(this.members.facts(row)) > this.post.room('datagram') / 2,
     )
     const via = heavy || gifts.length > DATAGRAM_GIFTS ? 'stream' : peer.via
+    // Without its row the receiver is not told what is said against it: of two sections of rumors it reads only the last.
+    const dispatch = { ...this.by(peer, via), row: NO_ROW, bare: true }
     const rest = [...gifts]
     for (let sent = 0; rest.length > 0 && sent < MESSAGES_MAX; sent++) {
       const before = rest.length
       const first = rest[0]
       const write = (out: Writer): void => this.fill(out, rest)
-      this.post.send({ kind: 'gossip' }, { ...this.by(peer, via), bare: true }, [
-        { section: SECTION.rumors, write },
-      ])
+      this.post.send({ kind: 'gossip' }, dispatch, [{ section: SECTION.rumors, write }])
       if (rest.length === before && rest[0] === first) rest.shift()
     }
   }
