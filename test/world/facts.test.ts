@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { decode } from '../../src/gossip/wire/codec.js'
 import type { VirtualHost } from '../../simulations/host.js'
-import type { World, WorldOptions } from '../../simulations/world.js'
+import { World, type WorldOptions } from '../../simulations/world.js'
 import { Node } from '../../src/cluster/node.js'
 import { seeds } from '../soak.js'
 import { founded, joiner, settle } from './ring-story.js'
@@ -216,4 +216,12 @@ test('a program may use its buffer again for the next value (seed 1)', () => {
     world.run(1000)
     expect(factOf(world, other, owner, 'count')).toEqual([count])
   }
+})
+
+test('the smallest quota leaves room for the facts of the ring', () => {
+  const world = new World({ seed: 1, settings: { factQuota: 1024 } })
+  const host = world.add('n1')
+  world.start(host)
+  world.tell(host, { kind: 'publish', key: 'intents', value: new Uint8Array(8 * 1024) })
+  expect(tales(world, 'command.refused')).toEqual([])
 })

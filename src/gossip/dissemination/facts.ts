@@ -12,6 +12,7 @@ import { NO_ROW, SELF, type Members, type RowNumber } from '../table/members.js'
 import type { Want } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
+import { gossipSettings } from '../settings.js'
 import { OWN_FACTS } from './own-facts.js'
 import { NEWS, type Rumors } from './rumors.js'
 
@@ -21,7 +22,7 @@ const GATHER: Millis = 50
 /** Most wants that gather; further ones are found again by the next repair. */
 const WANTS_MAX = 1024
 
-/** The facts that the product publishes itself may take so many quotas, beside the one for programs. */
+/** The facts that the product publishes itself may take so many quotas, and no smaller ones than the default. */
 const OWN_QUOTAS = 2
 
 /**
@@ -145,7 +146,9 @@ export class FactKeeper {
   /** Facts of programs and of the product itself each have a budget, so neither leaves the other no room. */
   private overQuota(facts: Facts, key: string): string | undefined {
     const isOwn = OWN_FACTS.has(key)
-    const quota = isOwn ? this.quota * OWN_QUOTAS : this.quota
+    const quota = isOwn
+      ? Math.max(this.quota, gossipSettings.factQuota.default) * OWN_QUOTAS
+      : this.quota
     const size = weigh(facts.filter((fact) => OWN_FACTS.has(fact.key) === isOwn))
     if (size <= quota) return undefined
     return `the facts of this node would take ${size} bytes, its quota is ${quota}`
