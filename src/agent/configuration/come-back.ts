@@ -59,15 +59,18 @@ export function renewedHere(
   return [{ do: 'stop', node, why }, ...startAnew(given, former)]
 }
 
+/** How the name of a folder begins that has what a mounted disk held before. */
+export const AWAY = 'away'
+
 /** Moves a directory out of the way. One that is itself a mounted disk, as in a container, cannot be moved. */
 function away(dataDir: string): string[] {
   const path = resolve(dataDir)
   const isMounted = existsSync(path) && statSync(path).dev !== statSync(dirname(path)).dev
-  const base = isMounted ? join(path, 'away') : `${path}.away`
+  const base = isMounted ? join(path, AWAY) : `${path}.away`
   let target = base
   for (let i = 2; existsSync(target); i++) target = `${base}-${i}`
   if (!isMounted) return ['mv', path, target]
-  const others = ['-mindepth', '1', '-maxdepth', '1', '!', '-name', 'away*']
+  const others = ['-mindepth', '1', '-maxdepth', '1', '!', '-name', `${AWAY}*`]
   const move = `mkdir "$1" && find -H "$0" ${others.map(shellWord).join(' ')} -exec mv -t "$1" {} +`
   return ['sh', '-c', move, path, target]
 }

@@ -12,7 +12,7 @@ import type { Finding } from '../../cluster/reports/finding.js'
 import { DATAGRAM_MAX } from '../../gossip/dissemination/message-sender.js'
 import { ClusterIdentity } from '../../gossip/wire/cluster-identity.js'
 import { decode } from '../../gossip/wire/codec.js'
-import { comeBack, ownKeyring, startAnew } from '../configuration/come-back.js'
+import { AWAY, comeBack, ownKeyring, startAnew } from '../configuration/come-back.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isGiven } from '../configuration/origins.js'
 import { hasLeft, readWitness, type Witness } from '../disk/witness.js'
@@ -173,10 +173,13 @@ function isAt(cluster: string, address: Address): (former: Former) => boolean {
 async function formersBeside({ dataDir, ephemeral }: Configuration): Promise<readonly Former[]> {
   const own = resolve(dataDir)
   const parent = dirname(own)
-  const folders = (await readdir(parent).catch(() => [])).slice(0, FOLDERS)
-  const paths = folders
-    .map((name) => join(parent, name))
-    .filter((path) => ephemeral || path !== own)
+  const pathsIn = async (folder: string, start = ''): Promise<string[]> => {
+    const names = (await readdir(folder).catch(() => [])).filter((name) => name.startsWith(start))
+    return names.slice(0, FOLDERS).map((name) => join(folder, name))
+  }
+  const beside = (await pathsIn(parent)).filter((path) => ephemeral || path !== own)
+  // What a mounted disk held is moved into a folder of it (`startAnew`).
+  const paths = [...beside, ...(await pathsIn(own, AWAY))]
   const found = await Promise.all(
     paths.map(async (path) => ({ path, witness: await readWitness(path) })),
   )

@@ -84,7 +84,7 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
  * the key stays as it is, and so does one with a newer key: the cluster has exchanged its key since the code was made.
  *
  * @returns the configuration, without a keyring if the node belongs to a ring that has none
- * @throws {OperatorError} join.other, join.early
+ * @throws {OperatorError} join.other, join.early, ephemeral.directory
  */
 export async function keepKey(
   { configuration, code }: WayIn,
@@ -113,6 +113,7 @@ export async function keepKey(
     if (!wasOwn && configuration.encryption === 'auto') warn(unencrypted(file))
     return Object.freeze({ ...configuration, keyring: '' })
   }
+  await checkOwner(configuration)
   await writeKeyring(file, { keys: [newKey([])], mode: undefined })
   made(file)
   if (isLostAlone)
@@ -120,6 +121,17 @@ export async function keepKey(
       `There is no keyring ${file} any more: this agent has made a new key, and earlier codes have ended.`,
     )
   return configuration
+}
+
+/** An agent that keeps nothing does not open its data directory, so a node may live there. @throws {OperatorError} ephemeral.directory */
+async function checkOwner({ ephemeral, keyring, dataDir }: Configuration): Promise<void> {
+  if (!ephemeral || keyring !== ownKeyring(dataDir)) return
+  if ((await readWitness(dataDir)) === undefined) return
+  throw new OperatorError(
+    'ephemeral.directory',
+    `The data directory ${dataDir} is that of another node, which would take the key of this agent for its own.`,
+    'Give this agent a --data-dir of its own: it keeps only its key there.',
+  )
 }
 
 function needsKeys(encryption: Configuration['encryption']): boolean {
@@ -160,10 +172,11 @@ export function checkKeys(
 /** @param own the id of the ring that the node belongs to, null for none @throws {OperatorError} join.other, join.early */
 async function keepKeyOf(
   { key, ring }: JoinCode,
-  { keyring: file, dataDir }: Configuration,
+  configuration: Configuration,
   own: string | null,
   warn: Start['warn'],
 ): Promise<void> {
+  const { keyring: file, dataDir } = configuration
   const held = await heldIn(file)
   const same = held?.keys.find(({ id }) => id === key.id)
   if (same?.bytes.equals(key.bytes)) return
@@ -191,6 +204,15 @@ async function keepKeyOf(
       `The data directory ${dataDir} belongs to another cluster than the code.`,
       'Leave --join out: the node stays in its cluster. A node of the other one needs a --data-dir of its own.',
     )
+  await checkOwner(configuration)
+  // The file of an operator may have the only copy of its keys.
+  if (held !== undefined && same !== undefined && file !== ownKeyring(dataDir)) {
+    const kept = `${file}.${same.mark}`
+    await writeKeyring(kept, held)
+    warn(
+      `The keyring ${file} was that of another cluster than the code. It has the key of the code now, and its former keys are in ${kept}.`,
+    )
+  }
   // Another key under the same id is that of another cluster, and so are the keys beside it.
   const others = same === undefined ? (held?.keys ?? []) : []
   await writeKeyring(file, { keys: [key, ...others], mode: held?.mode })

@@ -10,6 +10,7 @@ const CODES: Readonly<Record<string, number>> = {
   'consul.open': 2,
   /** They contradict each other. */
   'data.twice': 2,
+  'ephemeral.directory': 2,
   'ephemeral.rows': 2,
   'keyring.none': 2,
   'storage.unused': 2,

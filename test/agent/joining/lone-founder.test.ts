@@ -15,20 +15,24 @@ async function listening(): Promise<readonly [Server, string]> {
   return [server, `127.0.0.1:${(server.address() as AddressInfo).port}`]
 }
 
-test('one that names its cluster is no former member of another', async () => {
-  const base = mkdtempSync(join(tmpdir(), 'murmur-lone-'))
-  const [[member, other], [former, address]] = [await listening(), await listening()]
-  try {
-    await once(former.close(), 'close')
-    mkdirSync(join(base, 'old'))
-    const witness = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
-    await writeWitness(join(base, 'old'), { ...witness, address, ownKeys: true, others: [other] })
-    const beside = (given: object) =>
-      memberBeside(configurationOf({ dataDir: join(base, 'new'), ...given }), address)
-    expect(await beside({})).toMatchObject({ cluster: 'shop', address: other })
-    expect(await beside({ cluster: 'blog' })).toBeUndefined()
-  } finally {
-    member.close()
-    rmSync(base, { recursive: true })
-  }
-})
+// A mounted disk cannot be moved, so what it held is moved into a folder of it.
+test.each(['old', 'new/away'])(
+  '%s shows a former member, but none of another cluster',
+  async (old) => {
+    const base = mkdtempSync(join(tmpdir(), 'murmur-lone-'))
+    const [[member, other], [former, address]] = [await listening(), await listening()]
+    try {
+      await once(former.close(), 'close')
+      mkdirSync(join(base, old), { recursive: true })
+      const witness = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
+      await writeWitness(join(base, old), { ...witness, address, ownKeys: true, others: [other] })
+      const beside = (given: object) =>
+        memberBeside(configurationOf({ dataDir: join(base, 'new'), ...given }), address)
+      expect(await beside({})).toMatchObject({ cluster: 'shop', address: other })
+      expect(await beside({ cluster: 'blog' })).toBeUndefined()
+    } finally {
+      member.close()
+      rmSync(base, { recursive: true })
+    }
+  },
+)

@@ -193,6 +193,29 @@ test.each([
   expect(warnings).toEqual([])
 })
 
+const otherCode = (): string => joinCodeText({ cluster: 'murmuration', seeds: [], key: newKey([]) })
+
+test('an agent that keeps nothing writes no key into the data directory of a node', async () => {
+  await found('a')
+  const keys = keysOf('a')
+  const refusal = { code: 'ephemeral.directory' }
+  const guest = { ...own('a'), ephemeral: true }
+  await expect(start({ ...guest, join: otherCode() })).rejects.toMatchObject(refusal)
+  expect(keysOf('a')).toEqual(keys)
+  rmSync(join(base, 'a/keyring'))
+  await expect(start({ ...guest, new: true })).rejects.toMatchObject(refusal)
+  await start({ ...guest, dataDir: join(base, 'b'), join: otherCode() })
+})
+
+test('the keys of a --keyring that a code replaces are kept beside it', async () => {
+  const [keyring, key] = [join(base, 'keys'), newKey([])]
+  writeFileSync(keyring, keyLine(key), { mode: 0o600 })
+  await start({ ...own('a'), keyring, join: otherCode() })
+  const kept = `${keyring}.${key.mark}`
+  expect(warnings).toEqual([expect.stringContaining(kept)])
+  expect(readKeyring(readFileSync(kept, 'utf8')).keys).toEqual([key])
+})
+
 test('a --new that is refused leaves no key in a directory that was there', async () => {
   mkdirSync(join(base, 'a'), { mode: 0o700 })
   const refused = start({ ...own('a'), new: true, replace: 'b' })
