@@ -85,6 +85,8 @@ export type GossipEvent =
   | { readonly kind: 'clock.agrees'; readonly member: Identity }
   /** It began with a clock more than a year ahead: nothing of it is believed. */
   | { readonly kind: 'member.refused'; readonly member: Identity; readonly ahead: Millis }
+  /** The table has no place for this member; told again only after it has had one for another. */
+  | { readonly kind: 'members.full'; readonly member: Identity; readonly membersMax: number }
   /** Local health 0 (well) to 8: how far this node distrusts itself. */
   | { readonly kind: 'health.changed'; readonly score: number }
   | { readonly kind: 'node.stalled'; readonly millis: Millis }

@@ -105,3 +105,16 @@ test('a seed whose answers take longer than ackCap is joined too (seed 1)', () =
   world.run(20_000)
   expect(viewOf(world, nth(hosts, 1)).seeds).toMatchObject([{ state: 'joined' }])
 })
+
+test('a seed that answers a node with a full table is not silent, and the table is named once (seed 1)', () => {
+  const world = new World({ seed: 1, settings: { membersMax: 1 } })
+  const [full, seed] = [world.add('full'), world.add('seed')]
+  world.start(full, [seed.address])
+  world.run(2000)
+  world.start(seed)
+  world.run(5000)
+  expect(viewOf(world, full).seeds).toEqual([{ address: seed.address, state: 'trying', tries: 0 }])
+  expect(tales(world, 'members.full').filter(({ by }) => by === 'full')).toMatchObject([
+    { event: { member: { name: 'seed' }, membersMax: 1 } },
+  ])
+})

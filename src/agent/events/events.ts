@@ -64,6 +64,10 @@ export const events = {
     details: ({ member, by }) => ({ ...of(member), by: by.map(accuser) }),
   },
   'member.refused': { level: 'warn', details: ({ member, ahead }) => ({ ...of(member), ahead }) },
+  'members.full': {
+    level: 'warn',
+    details: ({ member, membersMax }) => ({ ...of(member), membersMax }),
+  },
   'member.left': { level: 'info', details: ({ member }) => of(member) },
   'member.removed': { level: 'warn', details: ({ member, as }) => ({ ...of(member), as }) },
   'member.facts': { level: 'debug', details: ({ member, keys }) => ({ ...of(member), keys }) },

@@ -38,6 +38,8 @@ interface Parts {
   readonly sendsTo: (address: Address) => boolean
   /** Whether a seed refuses the key or the ring of this agent, which is told elsewhere. */
   readonly isRefusedBy: (seed: Address) => Promise<boolean>
+  /** Whether what this agent sends to a seed arrives here again, by a router or a balancer. */
+  readonly leadsBack: (seed: Address) => Promise<boolean>
   /** Which of this agent and a silent seed has keys, where only one has. */
   readonly whoHasKeys: (seed: Address) => Promise<Keyed | undefined>
   /** Whether this agent belongs to a ring: a member never changes its keys for a newcomer. */
@@ -68,6 +70,7 @@ export class Reach implements Acquaintance {
   /** A connection is being tried: only one at a time is. */
   private isKnocking = false
   private saidLoopback = false
+  private saidOwn = false
   /** The last seed that did not answer, by the finding that names it: at most one a code. */
   private readonly mute = new Map<FindingCode, Address>()
 
@@ -92,7 +95,7 @@ export class Reach implements Acquaintance {
 
   /** A seed gives no answer by UDP: it may be starting, or its port is closed for UDP alone. */
   async silent(seed: Address): Promise<void> {
-    const { address, isRefusedBy, pause, sendsTo, whoHasKeys } = this.parts
+    const { address, isRefusedBy, leadsBack, pause, sendsTo, whoHasKeys } = this.parts
     // One that was starting may have answered since then, as an agent of another ring.
     this.met()
     // No port is closed there.
@@ -106,6 +109,10 @@ export class Reach implements Acquaintance {
     if (await isRefusedBy(seed)) return
     await pause(STARTING)
     if (!this.isTried(seed) || (await knockAt(seed)) !== 'open') return
+    if (await leadsBack(seed)) {
+      this.own(seed)
+      return
+    }
     const keyed = await whoHasKeys(seed)
     // On a busy host the first question may have had no answer in time.
     if ((await isRefusedBy(seed)) || !this.isTried(seed)) return
@@ -118,6 +125,19 @@ export class Reach implements Acquaintance {
       const next = `If its agent runs and is not standing still, open port ${portOf(seed)} for UDP too, between both hosts and in both directions.`
       this.blocked(seed, what, next)
     }
+  }
+
+  /** The seed is tried on, for a balancer may lead to another agent next time. */
+  private own(seed: Address): void {
+    if (!this.saidOwn)
+      this.parts.say(
+        'warn',
+        `The seed ${seed} leads back to this agent. Give it the addresses of other agents as seeds, or none.`,
+      )
+    this.saidOwn = true
+    if (this.mute.get('udp.blocked') !== seed) return
+    this.mute.delete('udp.blocked')
+    this.parts.findings.over('udp.blocked')
   }
 
   /** A newcomer does as the cluster does. Of two members nobody here knows which one does as the others. */
@@ -205,8 +225,10 @@ export class Reach implements Acquaintance {
     return isLoopback(hostOf(this.parts.address)) && !isLoopback(hostOf(seed))
   }
 
+  /** Whether the last ping to a seed went unanswered. */
   private isTried(seed: Address): boolean {
-    return this.parts.seeds().some(({ address, state }) => address === seed && state === 'trying')
+    const known = this.parts.seeds().find(({ address }) => address === seed)
+    return known?.state === 'trying' && known.tries !== 0
   }
 }
 

@@ -3,7 +3,8 @@
  * a lost one.
  */
 import type { RemoteInfo, Socket } from 'node:dgram'
-import type { Address } from '../../base/machine.js'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Address, Millis } from '../../base/machine.js'
 import { addressFrom, type EndpointParser, type HostAndPort } from './endpoints.js'
 import { isBoundTo } from './listening-address.js'
 import { unshielded, type Shield } from './shield.js'
@@ -62,12 +63,30 @@ export class Datagrams {
   }
 
   send(to: Address, bytes: Uint8Array): void {
+    this.sendSealed(to, this.shield.seal(bytes))
+  }
+
+  /** Sends a datagram. @returns whether the same one has arrived at this socket after so long */
+  async comesBack(to: Address, bytes: Uint8Array, after: Millis): Promise<boolean> {
+    const { socket } = this
+    const sealed = this.shield.seal(bytes)
+    let isBack = false
+    const compare = (arrived: Buffer): void => {
+      isBack ||= arrived.equals(sealed)
+    }
+    socket.on('message', compare)
+    this.sendSealed(to, sealed)
+    await sleep(after, undefined, { ref: false })
+    socket.off('message', compare)
+    return isBack
+  }
+
+  private sendSealed(to: Address, sealed: Uint8Array): void {
     const endpoint = this.endpoints.of(to)
     if (endpoint === null || this.closed) {
       this.unsent++
       return
     }
-    const sealed = this.shield.seal(bytes)
     try {
       this.socket.send(sealed, endpoint.port, endpoint.host)
       this.sent++

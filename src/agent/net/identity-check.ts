@@ -3,6 +3,7 @@
  * identity where a data directory was copied, and the later start would evict the one that works: so the one that
  * comes later ends before it says a word as that node.
  */
+import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { Writer } from '../../base/bytes.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -132,6 +133,14 @@ export function whoLivesAt(
       () => void connected(socket, to).then(ask, () => undefined),
     )
   })
+}
+
+/** Whether an address that is none of this host leads to this agent all the same, as its public one behind a router does. */
+export async function leadsBack(address: Address, cluster: string, wires: Wires): Promise<boolean> {
+  for (let tries = 0; tries < TRIES; tries++)
+    if (await wires.datagrams.comesBack(address, ping(cluster, randomInt(2 ** 32)), PATIENCE))
+      return true
+  return false
 }
 
 /** A ping that asks whoever answers for its identity. Only one that names its cluster is told that another one lives there. */

@@ -49,6 +49,8 @@ export class Roster {
   private readonly parts: RosterParts
   private readonly members: Members
   private readonly membersMax: number
+  /** Whether the last new member found no place. */
+  private isFull = false
   /** When the table last changed, for repairs that wait for quiet. */
   changedAt: Millis = 0
 
@@ -230,9 +232,18 @@ export class Roster {
 
   private rowFor(member: KnownMember, now: Millis): RowNumber {
     const held = this.members.rowOf(member.identity)
-    if (held === NO_ROW) return this.hasRoom(member) ? this.members.add(member, now) : NO_ROW
+    if (held === NO_ROW) return this.add(member, now)
     this.members.renew(held, member, now)
     return held
+  }
+
+  private add(member: KnownMember, now: Millis): RowNumber {
+    const { membersMax, isFull: wasFull } = this
+    this.isFull = !this.hasRoom(member)
+    if (!this.isFull) return this.members.add(member, now)
+    if (!wasFull)
+      this.parts.outbox.event({ kind: 'members.full', member: member.identity, membersMax })
+    return NO_ROW
   }
 
   /**

@@ -94,6 +94,14 @@ export class Seeds {
     for (const each of this.seeds) if (each.lead) each.tries = 0
   }
 
+  /** Somebody answered there whom this node does not take in: it is tried on, and is not silent. */
+  refused(address: Address): void {
+    const seed = this.find(address)
+    if (seed === undefined) return
+    seed.tries = 0
+    seed.foreignUntil = 0
+  }
+
   silent(address: Address): void {
     const seed = this.find(address)
     if (seed === undefined || this.isJoined(seed)) return

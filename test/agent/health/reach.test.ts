@@ -18,9 +18,10 @@ const member = {
 
 function scene(address: string, refutations = 0, about: Partial<MemberView> = {}, keyed?: Keyed) {
   const keys = { with: keyed }
+  const own = new Set<string>()
   const found = new Map<FindingCode, Finding>()
   const said: string[] = []
-  const seeds: { address: string; state: string }[] = []
+  const seeds: { address: string; state: string; tries?: number }[] = []
   const view = { members: [{ ...member, ...about }], seeds } as unknown as GossipView
   const evidence = Array.from({ length: refutations }, (_, i): Evidence => {
     return { time: NOW - i * 10_000, kind: 'refuted', by: 'n3', phi: null, detail: '' }
@@ -40,10 +41,11 @@ function scene(address: string, refutations = 0, about: Partial<MemberView> = {}
     pause: () => Promise.resolve(),
     sendsTo: (to) => new EndpointParser(4).of(to) !== null,
     isRefusedBy: () => Promise.resolve(false),
+    leadsBack: (seed) => Promise.resolve(own.has(seed)),
     whoHasKeys: () => Promise.resolve(keys.with),
     isMember: () => refutations > 0,
   })
-  return { reach, found, said, seeds, view, evidence, keys }
+  return { reach, found, said, seeds, view, evidence, keys, own }
 }
 
 test('an agent on loopback whose seeds are elsewhere is told so, until they are not', async () => {
@@ -144,6 +146,20 @@ test('a seed that takes TCP and does not answer UDP is told with its port', asyn
   seeds.splice(0, 1, { address, state: 'joined' })
   reach.met()
   expect([...found]).toEqual([])
+})
+
+test('no port is blamed where a seed answers and is not taken in, or is this agent itself', async () => {
+  const { reach, found, said, seeds, own } = scene('127.0.0.1:7946')
+  const { address, close } = await listener()
+  seeds.push({ address, state: 'trying', tries: 0 })
+  await reach.silent(address)
+  seeds.splice(0, 1, { address, state: 'trying', tries: 1 })
+  own.add(address)
+  await reach.silent(address)
+  await reach.silent(address)
+  close()
+  expect([...found]).toEqual([])
+  expect(said).toEqual([expect.stringContaining('leads back to this agent')])
 })
 
 test('a seed that was starting, and belongs to another ring, has no closed port', async () => {
