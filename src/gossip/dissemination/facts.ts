@@ -146,9 +146,8 @@ export class FactKeeper {
   /** Facts of programs and of the product itself each have a budget, so neither leaves the other no room. */
   private overQuota(facts: Facts, key: string): string | undefined {
     const isOwn = OWN_FACTS.has(key)
-    const quota = isOwn
-      ? Math.max(this.quota, gossipSettings.factQuota.default) * OWN_QUOTAS
-      : this.quota
+    const ownQuota = Math.max(this.quota, gossipSettings.factQuota.default) * OWN_QUOTAS
+    const quota = isOwn ? ownQuota : this.quota
     const size = weigh(facts.filter((fact) => OWN_FACTS.has(fact.key) === isOwn))
     if (size <= quota) return undefined
     return `the facts of this node would take ${size} bytes, its quota is ${quota}`
