@@ -12,7 +12,7 @@ export const clusterSettings = {
     default: false,
     why:
       'Removes a node for good once it has been down for autoReplaceAfter, and copies its ' +
-      'ranges to other nodes.',
+      'ranges to other nodes. One that was ended by `murmur leave` or Ctrl-C is kept.',
   },
   autoReplaceAfter: {
     kind: 'number',

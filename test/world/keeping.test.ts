@@ -1,7 +1,10 @@
 /** Whoever keeps no rows never says that it has copied some, and does not come into such a ring. */
 import { expect, test } from '@jest/globals'
+import { withDefaults } from '../../src/base/settings.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DATA_FACT } from '../../src/cluster/changes/copy-fact.js'
+import { Node } from '../../src/cluster/node.js'
+import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { nth, tales } from './story.js'
@@ -86,3 +89,35 @@ test.each([3, 1])(
     expect([moves, refused]).toEqual(copies > 1 ? [['replace'], []] : [[], [['replace', true]]])
   },
 )
+
+test('one that was ended by Ctrl-C, and comes back without its disk, takes its own place too', () => {
+  const { world, hosts } = founded(3, { seed: 3 })
+  const lost = nth(hosts, 2)
+  world.tell(lost, { kind: 'leave' })
+  world.run(1000)
+  world.crash(lost)
+  world.loseDisk(lost)
+  world.start(lost, world.seedsOf(lost))
+  world.run(12_000)
+  expect(membersIn(recordOf(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3'])
+  expect(recordOf(lost).banned).toMatchObject([{ as: 'replaced' }])
+})
+
+test('a newcomer that was ended by Ctrl-C while it copied does not keep the next one out for ever', () => {
+  const settings = withDefaults(ringSettings, { joinerPatience: 1000 })
+  const { world, hosts } = founded(3, {
+    seed: 3,
+    keepsData: true,
+    make: (options, now) => new Node({ ...options, ringSettings: settings }, now),
+  })
+  keyspace(world, hosts)
+  const members = (): string[] => membersIn(recordOf(nth(hosts, 0)))
+  const ended = joiner(world, 'n4')
+  world.until(() => members().includes('n4 joining'), 10_000)
+  world.tell(ended, { kind: 'leave' })
+  world.run(1000)
+  world.crash(ended)
+  joiner(world, 'n5')
+  world.until(() => members().includes('n5 joining'), 20_000)
+  expect(members()).toEqual(['n1', 'n2', 'n3', 'n5 joining'])
+})

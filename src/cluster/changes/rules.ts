@@ -344,7 +344,7 @@ export class Rules {
 
   /**
    * To join; or, for a node that has lost its disk, such as a container that was started again without a volume, to replace the
-   * member that it was: one that is down, and had this name and address. Its rows are then copied once, and to the same tokens. One
+   * member that it was: one that is down or has left, and had this name and address. Its rows are then copied once, and to the same tokens. One
    * that is known to keep nothing is removed anyway.
    *
    * @returns undefined as long as this node has not heard of that member
@@ -357,7 +357,7 @@ export class Rules {
     if (former === undefined) return { kind: 'join', who }
     const { hostId, dc, rack } = former
     if (peers.identity(hostId) === undefined && this.isMeeting(now)) return undefined
-    const isLost = peers.downFor(hostId, now) !== undefined && !peers.isEphemeral(hostId)
+    const isLost = peers.absentSince(hostId) !== undefined && !peers.isEphemeral(hostId)
     const fits = dc === who.dc && rack === who.rack
     // A join would need the former one too: where its rows may be lost, the operator is asked.
     return isLost && fits
@@ -602,19 +602,19 @@ export class Rules {
     })
   }
 
-  /** Whether the newcomer of a movement has been dead for longer than the patience. */
+  /** Whether the newcomer of a movement has been away for longer than the patience, be it dead or ended by Ctrl-C. */
   private isDeserted(move: Move, now: Millis): boolean {
     const { peers } = this.parts
-    const spans = newcomersOf(move).flatMap((hostId) => peers.downFor(hostId, now) ?? [])
-    const left = this.settings.joinerPatience - Math.max(0, ...spans)
-    if (spans.length > 0 && left > 0) this.lookAt(now + left, now)
-    return left <= 0
+    const since = newcomersOf(move).flatMap((hostId) => peers.absentSince(hostId) ?? [])
+    const due = Math.min(...since) + this.settings.joinerPatience
+    if (now < due) this.lookAt(due, now)
+    return now >= due
   }
 
-  private givingUpNewcomers(move: Move, { record, now }: Sight): readonly Intent[] {
+  private givingUpNewcomers(move: Move, { record }: Sight): readonly Intent[] {
     if (record.features < GIVING_UP_LEVEL) return []
     const { peers } = this.parts
-    const hostIds = newcomersOf(move).filter((hostId) => peers.downFor(hostId, now) !== undefined)
+    const hostIds = newcomersOf(move).filter((hostId) => peers.absentSince(hostId) !== undefined)
     if (hostIds.length === 0) return []
     const wish = { kind: 'remove', hostIds, loseData: false } as const
     // No agent looks it up in a later record, so voters may form it anew when the horizon rises.
