@@ -7,6 +7,7 @@ import { known } from '../../src/base/assert.js'
 import { restoreRing } from '../../src/cluster/durable-ring.js'
 import { OWN_MAX } from '../../src/cluster/intent.js'
 import type { RingChange } from '../../src/cluster/intent.js'
+import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
 import { network } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
@@ -220,6 +221,15 @@ test(`of ${OWN_MAX} requests that wait at one agent others hear, and further one
   expect(ringOf(n1).own).toHaveLength(OWN_MAX - 1)
 })
 
+test('requests that wait are given other values only as long as the disk has room for them', () => {
+  const { world, hosts } = founded(1, { seed: 1 })
+  for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
+    for (let i = 0; i < OWN_MAX; i++)
+      intend(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
+  const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
+  expect(new Set(refused)).toEqual(new Set(['too many intents of this node are pending']))
+})
+
 const copies = (dc1: number) => ({ name: 'shop', replication: network({ dc1 }) })
 
 test.each<[string, RingChange, RingChange]>([
@@ -259,6 +269,18 @@ test('a replication that waits is set back at another agent, and stays as it was
   world.start(n3, world.seedsOf(n3))
   world.run(15_000)
   expect(recordOf(n1)).toMatchObject({ moves: [], keyspaces: [copies(3)] })
+})
+
+test('a replication is set back while the voters decide on its change, and stays as it was', () => {
+  const { world, hosts } = founded(4, { seed: 1, keepsData: true })
+  keyspace(world, hosts, 2)
+  const n1 = nth(hosts, 0)
+  intend(world, n1, { kind: 'alter', ...copies(3) })
+  world.until(() => hosts.some((host) => recordOf(host).moves.length > 0), 9000, 0.5)
+  intend(world, n1, { kind: 'alter', ...copies(2) })
+  expect(tales(world, 'command.refused')).toEqual([])
+  world.run(5000)
+  expect(recordOf(n1)).toMatchObject({ moves: [], keyspaces: [copies(2)] })
 })
 
 test('a keyspace that is dropped while it waits to be made is never made', () => {

@@ -34,6 +34,7 @@ import {
 import type { Peers } from '../peers.js'
 import type { Blocked } from '../plan/plan.js'
 import { SPARING_LEVEL } from '../record/features.js'
+import { BYTES_MAX } from '../record/fields.js'
 import { heldNamedNow, namedNow } from '../record/named-now.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import { memberOf, nameIn, SETTLED_MAX, type Move, type RingRecord } from '../record/record.js'
@@ -196,10 +197,11 @@ export class Requests {
   /** Whether this agent takes a further request: one fact, of VALUE_MAX bytes, carries them all. */
   hasRoomFor(wish: RingChange): boolean {
     const { open } = this
-    const isFull = open.length >= OWN_MAX || intentsBytes(open).length > VALUE_MAX / 2
-    const isEnded = (other: Intent): boolean =>
-      wish.kind === 'cancel' ? wish.move === other.id : isOutdated(other.wish, wish)
-    return open.length === 0 || !isFull || open.some(isEnded)
+    const bytes = intentsBytes(open.slice(0, OWN_MAX)).length
+    if (open.length < OWN_MAX && bytes <= VALUE_MAX / 2) return true
+    if (wish.kind === 'cancel') return open.some(({ id }) => id === wish.move)
+    // Another value may be longer, and the disk has all requests under one key.
+    return bytes <= BYTES_MAX / 2 && open.some((other) => isOutdated(other.wish, wish))
   }
 
   /** Adds a request. Of the values that one agent is to give to a setting or a keyspace, the last one counts. */
@@ -208,6 +210,8 @@ export class Requests {
     const outdated = this.open.filter((other) => isOutdated(other.wish, intent.wish))
     const left = this.own.filter((request) => !outdated.includes(request.intent))
     this.keep([...left, { intent, state: 'asked', since: now }])
+    // A ballot may be under way with it. A setting then gets the later value anyway, but a movement has to be undone.
+    this.remember(outdated.filter(({ wish }) => wish.kind === 'alter'))
     for (const other of outdated) this.say(other, 'outdated', now)
   }
 
