@@ -8,6 +8,7 @@ import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
 import { UNBLOCKING_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { clusterIdOf, votersOf } from '../../src/cluster/record/record.js'
+import { network } from '../../src/ring/replication.js'
 import {
   after,
   finished,
@@ -127,7 +128,12 @@ describe('it is refused, with the next step,', () => {
     expect(mayAdopt(five, made, idOf('n3'))?.why).toBe('this node is none of its survivors')
     const later = after(five, [{ kind: 'drop', name: 'shop' }])
     expect(mayAdopt(later, made, idOf('n2'))?.why).toBe('this node holds epoch 3 already')
-    expect(mayAdopt(made, made, idOf('n2'))?.why).toMatch(/generation 1, the record of 1/)
+    expect(mayAdopt(made, made, idOf('n2'))?.why).toBe('this node has that record already')
+    const again = recovered(later, 'n1', 'n2')
+    expect(mayAdopt(finished(made), again, idOf('n2'))?.why).toMatch(
+      /generation 1, the record of 1/,
+    )
+    expect(mayAdopt(again, made, idOf('n2'))).toBeDefined()
   })
 })
 
@@ -143,4 +149,19 @@ test('of two survivors that are removed at once none is to copy, whichever reque
   const { record } = both.kind === 'next' ? both : made
   const targets = record.moves.map((move) => footprintOf(record, move).targets)
   expect(targets).toEqual([ids('n1', 'n2', 'n3')])
+})
+
+test('a survivor that recovered first, and was not the furthest on, takes the record of the one that is', () => {
+  const later = after(five, [{ kind: 'drop', name: 'shop' }])
+  const hasty = recovered(five, 'n1', 'n2')
+  expect(mayAdopt(later, hasty, idOf('n2'))?.next).toMatch(/^Recover on the node with the highest/)
+  expect(mayAdopt(hasty, recovered(later, 'n1', 'n2'), idOf('n1'))).toBeUndefined()
+})
+
+test('a range lacks its majority if it does so in one datacenter: writes may have reached no other', () => {
+  const six = founders('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const replication = network({ dc1: 3, dc2: 3 })
+  const { record } = after(six, [{ kind: 'create', name: 'shop', replication }])
+  expect(givenUp(record, ids('n1', 'n4'))).toMatchObject([{ gone: 0, thin: 0 }])
+  expect(givenUp(record, ids('n1', 'n2'))).toMatchObject([{ gone: 0, thin: 48 }])
 })

@@ -4,9 +4,11 @@
  * lost node that comes back merges nothing. Lost members stay in the ring without a vote until what
  * is left of their copies has been copied.
  */
+import { grouped } from '../../base/grouped.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { placed } from '../../ring/placement.js'
+import type { Member } from '../../ring/member.js'
+import { placed, placeOf } from '../../ring/placement.js'
 import { undo, withState } from '../plan/stages.js'
 import { ringOf } from '../plan/layout.js'
 import { seatedAnew } from '../plan/committee.js'
@@ -33,7 +35,7 @@ export interface KeyspaceLoss {
   readonly ranges: number
   /** Ranges of which no survivor holds a copy. */
   readonly gone: number
-  /** Ranges with fewer than a majority of their copies left: the last writes may be missing. */
+  /** Ranges with fewer than a majority of their copies left, in any datacenter: the last writes may be missing. */
   readonly thin: number
 }
 
@@ -102,14 +104,16 @@ function problemWith(record: RingRecord, survivors: readonly HostId[]): Recovery
 /** What each keyspace loses if these members are given up. */
 export function givenUp(record: RingRecord, lost: readonly HostId[]): KeyspaceLoss[] {
   const ring = ringOf(record)
+  const leftOf = (replicas: readonly Member[]): number =>
+    replicas.filter(({ id }) => !lost.includes(id)).length
   return record.keyspaces.map(({ name, replication }) => {
     const placement = placed(ring, replication)
     let [gone, thin] = [0, 0]
     for (let i = 0; i < ring.size; i++) {
       const replicas = placement.replicasAt(i)
-      const left = replicas.filter(({ id }) => !lost.includes(id)).length
-      if (left === 0) gone++
-      else if (left < majority(replicas.length)) thin++
+      const places = [...grouped(replicas, (member) => placeOf(member, replication).dc).values()]
+      if (leftOf(replicas) === 0) gone++
+      else if (places.some((group) => leftOf(group) < majority(group.length))) thin++
     }
     return { keyspace: name, ranges: ring.size, gone, thin }
   })
@@ -118,11 +122,15 @@ export function givenUp(record: RingRecord, lost: readonly HostId[]): KeyspaceLo
 /** Whether a node that holds `own` may go on with a record that was recovered elsewhere. */
 export function mayAdopt(
   own: EncodedRecord,
-  { record }: EncodedRecord,
+  { record, digest }: EncodedRecord,
   self: HostId,
 ): Refusal | undefined {
   const again = 'Recover on the node with the highest epoch, and use its record.'
-  if (record.generation !== own.record.generation + 1)
+  if (own.digest === digest)
+    return refused('this node has that record already', 'Start the survivors once all have it.')
+  // A recovery that was made on a node with too low an epoch gives way, as long as its ring has decided nothing.
+  const isRedone = record.generation === own.record.generation && isMadeByRecovery(own.record)
+  if (!isRedone && record.generation !== own.record.generation + 1)
     return refused(
       `this node is of generation ${own.record.generation}, the record of ${record.generation}`,
       again,
@@ -132,4 +140,9 @@ export function mayAdopt(
   const member = record.members.find(({ hostId }) => hostId === self)
   if (member !== undefined && member.state !== 'lost') return undefined
   return refused('this node is none of its survivors', { do: 'join' })
+}
+
+/** Whether an operator made this very record: see `recordWithout`. */
+function isMadeByRecovery({ epoch, horizon, members }: RingRecord): boolean {
+  return horizon === epoch && members.some(({ state }) => state === 'lost')
 }
