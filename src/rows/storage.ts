@@ -12,6 +12,9 @@ export const VALUE_BYTES = 1024 * 1024
 /** Keys and values of one batch of a scan, in bytes, unless a single entry has more. */
 export const SCAN_BYTES = 256 * 1024
 
+/** Empty batches in a row after which the scan of an engine that is being tried counts as endless. */
+export const EMPTY_BATCHES = 1000
+
 /** A key with its value, both of bytes. */
 export interface Entry {
   readonly key: Uint8Array

@@ -3,9 +3,11 @@ import { describe, expect, test } from '@jest/globals'
 import type { Case } from '../../src/rows/contract/case.js'
 import { checkBatches, engineContract } from '../../src/rows/contract/engine-contract.js'
 import { storageContract } from '../../src/rows/contract/storage-contract.js'
+import { walContract } from '../../src/rows/contract/wal-contract.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/rows/storage.js'
 import { sample } from '../soak.js'
+import type { Wal } from '../../src/rows/wal.js'
 
 function casesOn(made: () => Storage): readonly Case[] {
   return storageContract(() => {
@@ -167,6 +169,51 @@ describe('of an engine', () => {
     }
   }
 
+  /** The case of this name, on this engine. */
+  function tried(subject: Engine, begins: string): Promise<void> | undefined {
+    const cases = engineContract(() => Promise.resolve({ subject, end: () => subject.close() }))
+    return cases.find(({ name }) => name.startsWith(begins))?.run()
+  }
+
+  /** An engine whose scans go on with these batches behind the last row: for longer than any case may wait. */
+  function endless(again: (last: readonly Entry[]) => readonly Entry[]): Engine {
+    return new (class extends MemoryStorage {
+      override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+        let last: readonly Entry[] = []
+        for await (const batch of super.scan(span)) yield (last = batch)
+        for (let i = 0; i < 2000; i++) yield again(last)
+      }
+    })()
+  }
+
+  test('whose scans never end, that is what is wrong', async () => {
+    const [repeating, idle] = [endless((last) => last.slice(-1)), endless(() => [])]
+    await expect(tried(repeating, 'takes the last')).rejects.toThrow('each key once')
+    await expect(tried(idle, 'takes the last')).rejects.toThrow('a scan to end')
+  })
+
+  test('whose first batch is empty nothing is wrong', async () => {
+    const engine = new (class extends MemoryStorage {
+      override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+        yield []
+        yield* super.scan(span)
+      }
+    })()
+    await expect(tried(engine, 'lets a scan be left')).resolves.toBeUndefined()
+  })
+
+  test('that gives all values in one buffer, that is what is wrong', async () => {
+    const buffer = new Uint8Array(1000)
+    const engine = new (class extends MemoryStorage {
+      override async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+        const value = await super.get(key)
+        buffer.set(value ?? [])
+        return value && buffer.subarray(0, value.length)
+      }
+    })()
+    await expect(tried(engine, 'answers gets')).rejects.toThrow('each get')
+  })
+
   test('that takes only a thousand changes at once, that is what is wrong', async () => {
     expect(await failed(() => new ShortWrites())).toEqual(['takes 10,000 changes in one write'])
   })
@@ -195,4 +242,22 @@ test('the store in memory keeps what it was given, also if the writer uses its B
   await storage.write([{ key: bytes, value: bytes }])
   bytes.write('b')
   expect([...((await storage.get(Buffer.from('a'))) ?? [])]).toEqual([0x61])
+})
+
+test('the contract fails a log that reads on into what is appended meanwhile, and does not follow it', async () => {
+  const all: Uint8Array[] = []
+  const nothing = (): Promise<void> => Promise.resolve()
+  const subject: Wal = {
+    ...{ first: 0, next: 0, trim: nothing, close: nothing },
+    append: (records) => Promise.resolve(all.push(...records) - records.length),
+    read: async function* () {
+      for (const [position, record] of all.entries()) {
+        if (position > 100) throw new Error('it is still being read')
+        yield await Promise.resolve({ position, record })
+      }
+    },
+  }
+  const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
+  const reading = cases.find(({ name }) => name.startsWith('reads up to'))
+  await expect(reading?.run()).rejects.toThrow('what is read while more is appended')
 })

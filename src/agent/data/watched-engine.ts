@@ -10,6 +10,7 @@ import {
   ALL_KEYS,
   batchesOf,
   behind,
+  EMPTY_BATCHES,
   StorageError,
   type Change,
   type Engine,
@@ -136,7 +137,7 @@ export class WatchedEngine implements Engine {
     this.check()
     const batches = await this.answered(() => Promise.resolve(batchesIn(this.engine.scan(span))))
     try {
-      for (;;) {
+      for (let empty = 0; ;) {
         this.check()
         const next = await this.answered(async () => {
           const batch = await batches.next()
@@ -144,6 +145,11 @@ export class WatchedEngine implements Engine {
           return batch
         })
         if (next.done === true) return
+        empty = next.value.length === 0 ? empty + 1 : 0
+        if (empty > EMPTY_BATCHES && this.care.onCut === undefined)
+          throw this.known(
+            new Error('`scan` yields empty arrays for ever: return at the first one'),
+          )
         yield* batchesOf(next.value)
         // An engine that works in this thread would otherwise block it for the whole scan.
         await turn()

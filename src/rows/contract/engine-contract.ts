@@ -8,6 +8,7 @@ import { compareBytes } from '../../base/byte-order.js'
 import { Random } from '../../base/random.js'
 import { MemoryStorage } from '../memory-storage.js'
 import {
+  EMPTY_BATCHES,
   KEY_BYTES,
   SCAN_BYTES,
   VALUE_BYTES,
@@ -169,7 +170,7 @@ async function largeRows(engine: Engine): Promise<void> {
   const value = new Uint8Array(VALUE_BYTES).fill(7)
   for (const key of numbered(LARGE)) await engine.write([{ key: bytes(key), value }])
   let found = 0
-  for await (const batch of engine.scan(ALL_KEYS)) found += batch.length
+  for await (const batch of scanned(engine, ALL_KEYS)) found += batch.length
   expectSame(found, LARGE, 'the rows')
 }
 
@@ -217,7 +218,7 @@ async function besideWrites(engine: Engine): Promise<void> {
   const value = new Uint8Array(SCAN_BYTES / 4)
   await engine.write(numbered(20).map((key) => ({ key: bytes(key), value })))
   const seen: string[] = []
-  for await (const batch of engine.scan(ALL_KEYS)) {
+  for await (const batch of scanned(engine, ALL_KEYS)) {
     if (seen.length === 0) {
       await engine.write([put('99', 'late'), put('095', 'new'), put('11', 'changed')])
       await engine.write([{ key: bytes('10'), value: null }, ...numbered(3).map(removed)])
@@ -244,24 +245,26 @@ function removed(key: string): Change {
 }
 
 async function sideBySide(engine: Engine): Promise<void> {
-  const value = new Uint8Array(1000)
-  await engine.write(numbered(100).map((key) => ({ key: bytes(key), value })))
-  const writing = engine.write(numbered(100).map((key) => put(key, 'new')))
+  const old = (key: string): Uint8Array => bytes(key.repeat(500))
+  await engine.write(numbered(100).map((key) => ({ key: bytes(key), value: old(key) })))
+  const writing = engine.write(numbered(100).map((key) => put(key, `new ${key}`)))
   const gets = numbered(100).map((key) => engine.get(bytes(key)))
-  const [scanned, ...got] = await Promise.all([keysIn(engine, ALL_KEYS), ...gets, writing])
-  expectSame(scanned, numbered(100), 'the keys of a scan beside a write')
-  const sizes = new Set(got.slice(0, 100).map((found) => found?.length))
-  for (const size of sizes) expectThat(size === 1000 || size === 3, 'the old value or the new one')
+  const [keys, got] = await Promise.all([keysIn(engine, ALL_KEYS), Promise.all(gets), writing])
+  expectSame(keys, numbered(100), 'the keys of a scan beside a write')
+  for (const [i, key] of numbered(100).entries()) {
+    const isRight = isSame(got[i], old(key)) || isSame(got[i], bytes(`new ${key}`))
+    expectThat(isRight, 'each get to give the old or the new value of its key, in bytes of its own')
+  }
 }
 
 async function leftEarly(engine: Engine): Promise<void> {
   const value = new Uint8Array(SCAN_BYTES)
   await engine.write(numbered(8).map((key) => ({ key: bytes(key), value })))
-  for (let round = 0; round < 20; round++)
-    for await (const batch of engine.scan(ALL_KEYS)) {
-      expectThat(batch.length > 0, 'a first batch')
-      break
-    }
+  for (let round = 0; round < 20; round++) {
+    const scan = scanned(engine, ALL_KEYS)
+    expectThat((await scan.next()).done !== true, 'a first batch')
+    await scan.return()
+  }
 }
 
 async function dropsSpan(engine: Engine): Promise<void> {
@@ -349,9 +352,24 @@ function someKey(random: Random): Uint8Array {
   return Uint8Array.from({ length: 1 + random.int(3) }, () => parts[random.int(5)] ?? 0)
 }
 
+/** The batches of a scan that have rows. A scan that would never end fails. */
+async function* scanned(engine: Engine, span: Span): AsyncGenerator<readonly Entry[], void> {
+  const seen = new Set<string>()
+  let empty = 0
+  for await (const batch of engine.scan(span)) {
+    for (const { key } of batch) {
+      const { size } = seen
+      expectThat(seen.add(key.join()).size > size, 'each key once in a scan, and one came again')
+    }
+    empty = batch.length === 0 ? empty + 1 : 0
+    expectThat(empty <= EMPTY_BATCHES, 'a scan to end once it has no more rows')
+    if (batch.length > 0) yield batch
+  }
+}
+
 async function entriesIn(engine: Engine, span: Span): Promise<Entry[]> {
   const entries: Entry[] = []
-  for await (const batch of engine.scan(span)) entries.push(...batch)
+  for await (const batch of scanned(engine, span)) entries.push(...batch)
   return entries
 }
 

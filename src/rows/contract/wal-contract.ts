@@ -68,6 +68,8 @@ async function readsToTheEnd(wal: Wal): Promise<void> {
   const seen: Position[] = []
   for await (const { position } of wal.read(0)) {
     seen.push(position)
+    // A log that reads on would never come to its end.
+    if (seen.length > 2) break
     await wal.append([record(3)])
   }
   expectSame(seen, [0, 1], 'what is read while more is appended')

@@ -369,3 +369,14 @@ test('a scan that broke off while the engine was silent is ended once it answers
   await new Promise(setImmediate)
   expect(cursors).toBe(0)
 })
+
+test('a scan that yields empty arrays for ever fails where the engine is tried', async () => {
+  const engine = new (class extends MemoryStorage {
+    override async *scan(): AsyncIterable<readonly Entry[]> {
+      for (let i = 0; i < 2000; i++) yield await Promise.resolve([])
+    }
+  })()
+  const care = { name: './own.mjs', room: new DiskReserve(directory, 0) }
+  const digest = new EngineStorage(engine, care).digest(ALL_KEYS)
+  await expect(digest).rejects.toThrow('yields empty arrays for ever')
+})
