@@ -53,6 +53,18 @@ describe('founding', () => {
     expect(epochOf(late)).toBe(0)
   })
 
+  test('does not happen once a member of a ring was met, though that is out of reach now', () => {
+    const { world, hosts } = founded(1, { seed: 7 })
+    const late = world.add('n2')
+    world.start(late, [nth(hosts, 0).address])
+    world.until(() => ringOf(late).peers.length > 0, 5000, 0.05)
+    part(world, [late])
+    world.run(40_000)
+    expect(epochOf(late)).toBe(0)
+    heal(world)
+    settle(world, world.hosts, ({ members }) => members.length === 2, 60_000)
+  })
+
   test('by an operator takes in all who are there', () => {
     const world = new World({ seed: 6 })
     const hosts = world.boot(3)

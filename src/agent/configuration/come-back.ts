@@ -105,7 +105,7 @@ interface Before {
 }
 
 /**
- * Why `--replace` has no effect on this agent, which is the member itself; undefined where it may have one, or had it.
+ * Why `--replace` has no effect on this agent, which is the member itself, or knows no cluster; undefined where it may have one, or had it.
  *
  * @throws {OperatorError} replace.itself where its disk is an earlier copy: as before it would not vote, nor give rows
  */
@@ -113,7 +113,14 @@ export function uselessReplace(
   configuration: Given & Pick<Configuration, 'replace'>,
   { restored, restoredRing: { record }, isEarlier }: Before,
 ): AdvisedRefusal | undefined {
-  const { replace, dataDir } = configuration
+  const { replace, dataDir, seeds, join: code } = configuration
+  // `--new` refuses it.
+  if (replace !== '' && record === null && seeds.length === 0 && code === '' && !configuration.new)
+    return {
+      reason:
+        '--replace has no effect unless a member calls this address: this agent was told of no cluster',
+      steps: [comeBack(configuration)],
+    }
   const own = restored && record && memberOf(record.record, restored.hostId)
   const isMeant = ({ name, hostId }: Pick<RecordMember, 'name' | 'hostId'>): boolean =>
     replace === name || replace === hostId

@@ -34,13 +34,15 @@ export async function found(
 ): Promise<void> {
   const given = { body: { kind: 'found' } } as const
   if (options.wait !== true) {
-    await printAnswer('POST /v1/changes', given, options, context, () => [
+    await printAnswer('POST /v1/changes', given, options, context, ({ next }) => [
       'The ring is being founded with all agents that are here: `murmur describecluster` shows it soon.',
+      ...(typeof next === 'string' ? [next] : []),
     ])
     return
   }
   const url = targetOf(options.api, context)
-  await ask(url, 'POST /v1/changes', given)
+  const { next } = allShown(await ask(url, 'POST /v1/changes', given))
+  if (typeof next === 'string') context.err.write(`${next}\n`)
   print(doneText(await settled(url, undefined, context), options), context)
 }
 

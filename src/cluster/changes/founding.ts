@@ -41,6 +41,8 @@ export class Founding {
   private expect: number
   /** Whether an operator said that the present nodes are all founders. */
   private now = false
+  /** Whether this node has met a member of a ring that has a disk: out of reach or stopped, that ring is still there. */
+  private hasMetRing = false
   private pledge: Pledge
   /** Nodes that have pledged the same record as this node; at most the members that it lists. */
   private pledged = new Set<HostId>()
@@ -102,6 +104,7 @@ export class Founding {
 
   /** Checks whether all founders are present, and asks for their pledges when it is this node's turn. */
   work(now: Millis): void {
+    this.hasMetRing ||= this.holdersHere().some((hostId) => !this.peers.isEphemeral(hostId))
     const listed = this.listed()
     const mark = this.markOf(listed)
     if (mark !== this.mark) {
@@ -206,11 +209,16 @@ export class Founding {
   }
 
   /**
-   * Whether anybody here is a member of a ring: this node is to join it, however long that takes. With `expect` 1 it
+   * Whether this node knows of a ring: it is to join that, however long that takes. With `expect` 1 it
    * would otherwise found a second ring beside one that has lost its majority, and grant locks there.
    */
   private isBesideRing(): boolean {
-    return this.present().some((hostId) => this.peers.get(hostId)?.ring !== undefined)
+    return this.hasMetRing || this.holdersHere().length > 0
+  }
+
+  private holdersHere(): HostId[] {
+    const { peers } = this
+    return [...peers.holders()].flatMap(({ hostId }) => (peers.isPresent(hostId) ? hostId : []))
   }
 
   private present(): HostId[] {

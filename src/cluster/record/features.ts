@@ -61,6 +61,8 @@ export const STEPS_LEVEL = 4
 export const EVEN_PARTS_LEVEL = 4
 /** Programs that understand this level remove dead members that kept nothing. The ring may work at a lower one. */
 export const EPHEMERAL_LEVEL = 4
+/** Programs that understand this level found a ring with fewer agents than they expect, if another one was told to. */
+export const FEWER_FOUNDERS_LEVEL = 4
 /** From this level on a lock voter whose disk is an old copy gives its seat to another member. */
 export const UNSEATING_LEVEL = 4
 /** From this level on no leave and no change of replication takes the last copy of a keyspace. */

@@ -4,7 +4,12 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { comeBack, ownKeyring, startAnew } from '../../../src/agent/configuration/come-back.js'
+import {
+  comeBack,
+  ownKeyring,
+  startAnew,
+  uselessReplace,
+} from '../../../src/agent/configuration/come-back.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { fatal } from '../../../src/agent/process/fatal.js'
 
@@ -69,4 +74,13 @@ test('a directory on another disk is emptied, also where it is named by a link',
   } finally {
     rmSync(disk, { recursive: true })
   }
+})
+
+test('an agent that is to replace a node, and was told of no cluster, says so', () => {
+  const fresh = { restored: null, restoredRing: { record: null }, isEarlier: false }
+  const given = { ...KEYLESS, replace: 'n3' }
+  expect(uselessReplace(given, fresh)?.steps).toMatchObject([
+    { how: expect.stringContaining('--join CODE') },
+  ])
+  expect(uselessReplace({ ...given, seeds: OTHERS }, fresh)).toBeUndefined()
 })
