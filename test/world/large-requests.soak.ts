@@ -1,7 +1,9 @@
 /** Requests that are large together: a proposal carries all that are pending, and travels in one frame. */
 import { expect, test } from '@jest/globals'
+import { OWN_MAX } from '../../src/cluster/intent.js'
+import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
 import { founded, intend, ringOf } from './ring-story.js'
-import { nth } from './story.js'
+import { nth, tales } from './story.js'
 
 test('a ring decides on more requests than fit into one proposal', () => {
   const { world, hosts } = founded(32, { seed: 1 })
@@ -14,4 +16,13 @@ test('a ring decides on more requests than fit into one proposal', () => {
   const isOver = (): boolean => world.now > 5000 && ringOf(first).intents.length === 0
   expect(world.until(isOver, 20_000, 100)).toBeDefined()
   expect(ringOf(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema']) // prettier-ignore
+})
+
+test('requests that wait are given other values only as long as the disk has room for them', () => {
+  const { world, hosts } = founded(1, { seed: 1 })
+  for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
+    for (let i = 0; i < OWN_MAX; i++)
+      intend(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
+  const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
+  expect(new Set(refused)).toEqual(new Set(['too many intents of this node are pending']))
 })

@@ -7,7 +7,6 @@ import { known } from '../../src/base/assert.js'
 import { restoreRing } from '../../src/cluster/durable-ring.js'
 import { OWN_MAX } from '../../src/cluster/intent.js'
 import type { RingChange } from '../../src/cluster/intent.js'
-import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
 import { network } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
@@ -219,15 +218,6 @@ test(`of ${OWN_MAX} requests that wait at one agent others hear, and further one
   const [first] = ringOf(n1).own
   intend(world, n1, { kind: 'cancel', move: known(first, 'a request').id })
   expect(ringOf(n1).own).toHaveLength(OWN_MAX - 1)
-})
-
-test('requests that wait are given other values only as long as the disk has room for them', () => {
-  const { world, hosts } = founded(1, { seed: 1 })
-  for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
-    for (let i = 0; i < OWN_MAX; i++)
-      intend(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
-  const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
-  expect(new Set(refused)).toEqual(new Set(['too many intents of this node are pending']))
 })
 
 const copies = (dc1: number) => ({ name: 'shop', replication: network({ dc1 }) })
