@@ -64,7 +64,8 @@ export async function catalogueAnswer(
   else if (deed === 'service/deregister') own.remove(service)
   else {
     const [word, words] = deed === 'check/update' ? updated(call) : toldBy(deed, call)
-    if (!own.say(service.replace(/^service:/, ''), word, words))
+    const meant = deed.startsWith('check/') ? service.replace(/^service:/, '') : service
+    if (!own.say(meant, word, words))
       throw new ConsulRefusal(404, `Unknown service ID ${JSON.stringify(service)}`)
   }
   return new HttpAnswer(200, '')

@@ -206,7 +206,8 @@ export class Registry {
       }
       const text = textOf(next)
       const size = utf8Length(text)
-      if (!hasRoom(size, size - this.size)) throw new Unavailable('full', largestIn(next))
+      if (!hasRoom(size, size - this.size, document, next))
+        throw new Unavailable('full', largestIn(next))
       const answer = await locks.write(NAME, token, text)
       this.see(answer, { text, document: next })
       if (answer.kind === 'lock.text' && answer.made) return

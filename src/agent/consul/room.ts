@@ -23,8 +23,19 @@ const NEARLY = ROOM * 0.8
  * @param size of the whole text after the change
  * @param grown by how much the change makes the text longer
  */
-export function hasRoom(size: number, grown: number): boolean {
-  return grown <= 0 || size <= (grown <= SMALL ? TEXT_BYTES : ROOM)
+export function hasRoom(size: number, grown: number, before: Document, after: Document): boolean {
+  if (grown <= 0 || size <= ROOM) return true
+  return size <= TEXT_BYTES && grown <= SMALL && !isEndless(before, after)
+}
+
+/** Whether a change is of those that are small each time, and would use up the reserve: a line of a history, or another database. */
+function isEndless(before: Document, after: Document): boolean {
+  return [...after.keys].some(([key, { value }]) => {
+    const old = before.keys.get(key)
+    if (old !== undefined && (value?.length ?? 0) <= (old.value?.length ?? 0)) return false
+    const kind = PARTS.exec(key)?.[2]
+    return kind === 'history' || (kind === 'initialize' && old === undefined)
+  })
 }
 
 /** The key with the largest value. */

@@ -46,6 +46,11 @@ export function checkHttp(
       resolve({ ok: ok && !isLate, words: `GET ${url}: ${why}`.trim() })
     }
     request.on('error', (error) => say(false, errorText(error)))
+    // Without a listener Node closes such a connection, and tells nobody.
+    request.on('upgrade', ({ statusCode }, socket) => {
+      socket.destroy()
+      say(false, String(statusCode))
+    })
     request.on('response', (response) => {
       const { statusCode: status = 0 } = response
       const beginning = keep()

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
-import { errorText } from '../../base/thrown.js'
+import { errorCodes, errorText } from '../../base/thrown.js'
 import { wishes } from '../../client/wishes.js'
 import type { ServiceSetting } from '../configuration/service-text.js'
 import { replaceFile } from '../disk/whole-file.js'
@@ -35,7 +35,11 @@ export class KeptServices {
   read(): Kept {
     try {
       this.text = readFileSync(this.path, 'utf8')
-    } catch {
+    } catch (error) {
+      if (!errorCodes(error).includes('ENOENT'))
+        this.warn(
+          `${this.path} cannot be read (${errorText(error)}): tell the agent of its services again.`,
+        )
       return []
     }
     const read = v.safeParse(Shape, parsedJson(this.text))

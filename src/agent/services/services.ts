@@ -42,6 +42,8 @@ const LOOK: Millis = 100
 const [WORDS_AGAIN, WORDS_MOST]: readonly [Millis, Millis] = [250, 60_000]
 /** One that is starting for longer is named by the doctor: after a reboot a database may never come up. */
 const START: Millis = 60_000
+/** Most letters of a check's words in a finding: a page may be a whole document. */
+const FINDING_WORDS = 100
 
 export interface ServicesHost {
   /** Where others reach the agent: a service without a host is there. */
@@ -278,10 +280,16 @@ export class Services {
     this.host.findings.tell({
       code: 'service.failing',
       grave: lost.length > 0,
-      what: `${fail}${none}: ${failing[0]?.words}`,
+      what: `${fail}${none}: ${beginningOf(failing[0]?.words ?? '')}`,
       ...advise('Look at its log, and start it again.'),
     })
   }
+}
+
+function beginningOf(words: string): string {
+  if (words.length <= FINDING_WORDS) return words
+  // The cut may have parted a surrogate pair.
+  return `${words.slice(0, FINDING_WORDS).replace(/\p{Cs}$/u, '')}…`
 }
 
 /** What decides how it is watched. */

@@ -177,3 +177,10 @@ test('names and tags are found in any case, as by DNS', async () => {
   for (const route of ['catalog/service', 'health/service', 'health/checks'])
     expect(await ask('GET', `/v1/${route}/WEB?tag=Blue`)).toHaveLength(2)
 })
+
+test('only the id of a check has service: before that of its service', async () => {
+  const said: unknown[] = []
+  await ask('PUT', '/v1/agent/service/maintenance/service:80?enable=true', {}, said)
+  await ask('PUT', '/v1/agent/check/pass/service:service:80', {}, said)
+  expect(said).toEqual(['draining', 'up'].map((word) => ['service:80', word, '']))
+})

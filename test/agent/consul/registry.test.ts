@@ -10,6 +10,7 @@ import {
 import { TEXT_BYTES } from '../../../src/cluster/locks/lock.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { Registry } from '../../../src/agent/consul/registry.js'
+import { ROOM } from '../../../src/agent/consul/room.js'
 import { until } from '../../until.js'
 import { FakeText } from './fake-text.js'
 
@@ -107,4 +108,21 @@ test('the store knows who was primary when, and that the one before fell silent'
   const [, first] = terms
   expect((first?.until ?? 0) - (first?.heard ?? 0)).toBeGreaterThanOrEqual(2 * BEGUN.ttl - 2)
   await until(() => primaries.filter((each) => each === 'pg1>pg2').length === 2)
+})
+
+test.each([
+  ['a history that grows line by line', (i: number) => ['service/shop/history', 120 * i] as const],
+  ['one new database after another', (i: number) => [`service/db${i}/initialize`, 28] as const],
+])('%s leaves room for a new leader', async (_, next) => {
+  const one = registry()
+  const put = (key: string, bytes: number): Promise<boolean | undefined> =>
+    one.make((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
+  await put('service/old/history', ROOM - 1000)
+  const fill = async (): Promise<never> => {
+    for (let i = 1; ; i++) await put(...next(i))
+  }
+  await expect(fill()).rejects.toMatchObject({ why: 'full' })
+  await one.make((document) => createSession(document, 'a', { ...BEGUN, ttl: 60_000 }))
+  const leader = { value: 'cGcy', acquire: 'a' }
+  expect(await one.make((document) => putKey(document, 'service/shop/leader', leader))).toBe(true)
 })

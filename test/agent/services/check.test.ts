@@ -1,5 +1,7 @@
 /** Whatever a check is given, it has a result: what it threw would end the agent. */
 import { expect, test } from '@jest/globals'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { checkHttp } from '../../../src/agent/services/check.js'
 
 test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.5:80/'])(
@@ -9,3 +11,15 @@ test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.
     expect(result).toEqual({ ok: false, words: `GET ${url}: this is no URL` })
   },
 )
+
+test('a page that goes over to another protocol fails', async () => {
+  const answer =
+    'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n'
+  const server = createServer((socket) => socket.resume().end(answer)).unref()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const at = server.address()
+  const url = `http://127.0.0.1:${at !== null && typeof at === 'object' ? at.port : 0}/`
+  const result = await checkHttp(url, 60_000, new AbortController().signal)
+  server.close()
+  expect(result).toEqual({ ok: false, words: `GET ${url}: 101` })
+})

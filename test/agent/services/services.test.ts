@@ -1,7 +1,7 @@
 /** The services of one agent: what it tells the others of them. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -200,4 +200,21 @@ test('one whose address is elsewhere at a restart is kept, and its page is not r
   await services.close()
   expect([heard, JSON.parse(readFileSync(path, 'utf8'))]).toMatchObject(['', [['web', web]]])
   rmSync(folder, { recursive: true })
+})
+
+test('the doctor gets the beginning of a long page', () => {
+  services.add('db', { name: 'db', port })
+  services.say('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
+  expect(finding?.what).toMatch(/^db fails, and no db is up: 503 .{50,100}…$/)
+})
+
+test('a file of services that cannot be read is named', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
+  const warnings: string[] = []
+  const kept = new KeptServices(directory, (text) => void warnings.push(text))
+  expect([kept.read(), warnings]).toEqual([[], []])
+  mkdirSync(join(directory, 'services.json'))
+  kept.read()
+  rmSync(directory, { recursive: true })
+  expect(warnings).toEqual([expect.stringContaining('services.json cannot be read')])
 })
