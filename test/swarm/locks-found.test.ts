@@ -53,6 +53,8 @@ test('nobody is served once the only voter has noticed that its disk is an old c
   const { violations, counts } = runLocks(scenario, 11)
   expect(violations).toEqual([])
   expect(counts['voters muted']).toBe(1)
+  // Here the disk is from before its seat, and nobody remembers a later write.
+  expect(runLocks(scenario, 2).violations).toEqual([])
 })
 
 test('a late answer to one look at a text is none to the next, which knows another version', () => {

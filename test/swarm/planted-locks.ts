@@ -171,7 +171,7 @@ export const plantedInLocks: readonly Planted[] = [
     wrong: `    const held = attempt.returns === null ? value.holder?.session : undefined
     if (held?.host === this.self && this.lease.isValid(now) && held.number === this.lease.id.number) {
       this.attempts.delete(attempt.name)
-      this.holds.set(attempt.name, value)
+      this.held.set(attempt.name, value)
       this.outcomes.push({ kind: 'granted', name: attempt.name, token: value.token })
       return
     }

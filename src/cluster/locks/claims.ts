@@ -93,6 +93,8 @@ interface Attempt {
   readonly name: string
   /** The caller's note, where the lock is to be taken. */
   note: string
+  /** Whether a ballot was begun anew for another note. That is done once: callers may give up faster than disks write. */
+  isRenamed: boolean
   /** The token of the grant that is given back, with all earlier ones of this agent; null: a lock is taken. */
   readonly returns: number | null
   /**
@@ -318,14 +320,21 @@ export class Claims {
   private passOn(name: string, now: Millis): void {
     const attempt = this.attempts.get(name)
     const next = this.first(name)
-    if (next !== undefined) {
-      if (attempt !== undefined) attempt.note = next.note
-    } else if (attempt?.returns === null) {
-      this.stopWaiting(attempt)
-      this.attempts.delete(name)
-      // Voters may still accept the grant that was proposed.
-      if (attempt.proposed !== null) this.disown(name, attempt.proposed.token, now)
-    }
+    if (attempt?.returns !== null) return
+    if (next !== undefined) return this.rename(attempt, next.note, now)
+    this.stopWaiting(attempt)
+    this.attempts.delete(name)
+    // Voters may still accept the grant that was proposed.
+    if (attempt.proposed !== null) this.disown(name, attempt.proposed.token, now)
+  }
+
+  /** A grant that is proposed already has the note of a caller that is gone: the next ballot replaces it. */
+  private rename(attempt: Attempt, note: string, now: Millis): void {
+    const isWrong = attempt.phase === 'accept' && attempt.note !== note
+    attempt.note = note
+    if (!isWrong || attempt.isRenamed) return
+    attempt.isRenamed = true
+    this.prepare(attempt, now)
   }
 
   /** Gives back a lock that this agent holds: the promise of the next ballot came with the grant. */
@@ -362,6 +371,7 @@ export class Claims {
     const attempt: Attempt = {
       name,
       note,
+      isRenamed: false,
       returns,
       phase: 'prepare',
       ballot: 0,
@@ -407,7 +417,9 @@ export class Claims {
     if (answer.kind === 'state' && phase === 'prepare') {
       states.set(from, answer)
       if (states.size >= this.needed) this.judge(attempt, now)
-    } else if (answer.kind === 'state' && phase === 'wait' && this.mayLearnMore(attempt)) {
+    } else if (answer.kind === 'state' && phase === 'wait') {
+      // A slow voter may be the only one that has heard of a return.
+      if (!this.mayLearnMore(attempt) && answer.at <= latestOf([...states.values()]).at) return
       states.set(from, answer)
       attempt.phase = 'prepare'
       this.judge(attempt, now)
@@ -890,11 +902,16 @@ export class Lease {
   }
   // ANCHOR_END: heard
 
-  /** This agent stops. @param closes whether the voters are asked to close the session, and all before it, at once */
+  /**
+   * This agent stops, and never renews again: voters may hear of the end late, and would close a session that has locks by then.
+   *
+   * @param closes whether the voters are asked to close the session, and all before it, at once
+   */
   end(closes: boolean): void {
     if (closes)
       for (const voter of this.voters) this.outbox.say(voter, { kind: 'end', session: this.id })
     this.until = 0
+    this.opensAt = NEVER
     this.renewAt = NEVER
   }
 }

@@ -59,6 +59,8 @@ interface Reading {
   waitsUntil: Millis
   /** The highest ballot that a voter named for the text: an answer from an earlier ballot is too old. */
   floor: number
+  /** Whether a voter has ended the waiting with a newer text. */
+  isWoken: boolean
   /** At most one for each voter. */
   readonly answers: Map<HostId, BodyOf<'text'>>
   looks: number
@@ -234,6 +236,7 @@ export class Texts {
       ...asked,
       question: ++this.questions,
       beganAt: now,
+      isWoken: false,
       answers: new Map(),
       looks: 0,
       silences: 0,
@@ -262,6 +265,7 @@ export class Texts {
     if (now < reading.waitsUntil) {
       reading.waitsUntil = 0
       reading.floor = answer.at
+      reading.isWoken = true
       reading.endsAt = now + LIMIT
       reading.askAt = this.soon(now)
     }
@@ -270,9 +274,13 @@ export class Texts {
       ({ at, value }) => at > 0 || (value?.token ?? reading.seen) === 0,
     )
     const found = said.find(({ at }) => said.filter((each) => each.at === at).length >= this.needed)
-    if (found !== undefined && found.at >= reading.floor)
-      this.answer(reading, found.at, found.value, now)
-    else if (answers.size < this.needed) return
+    if (found !== undefined && found.at >= reading.floor) {
+      // That voter has a change that was never made, and would end each waiting at once until a ballot replaces it.
+      const isMisled = reading.isWoken && found.value === null
+      if (isMisled && this.changeOf(reading.query, reading.name) === undefined)
+        this.settle(reading, now)
+      else this.answer(reading, found.at, found.value, now)
+    } else if (answers.size < this.needed) return
     else if (reading.looks < LOOKS) {
       if (reading.askAt > now + APART * 2) reading.looks++
       reading.askAt = Math.min(reading.askAt, this.soon(now))
@@ -393,13 +401,15 @@ export class Texts {
   }
 
   private answered(from: HostId, answer: LockAnswer, now: Millis): void {
+    if (answer.name >= FIRST_LOCK_NAME) return
+    // Also where the ballot is over: a slow voter with a higher promise would be left out of all that follow.
+    this.top = Math.max(this.top, answer.kind === 'accepted' ? answer.ballot + 1 : answer.top)
     const writing = this.writings.get(answer.name)?.[0]
     if (writing === undefined) {
       // It is this agent's turn, which has nothing to change any more.
-      if (answer.kind === 'state' && answer.name < FIRST_LOCK_NAME) this.leave(answer.name, [from])
+      if (answer.kind === 'state') this.leave(answer.name, [from])
       return
     }
-    this.top = Math.max(this.top, answer.kind === 'accepted' ? answer.ballot + 1 : answer.top)
     if (writing.ballot !== answer.ballot) return
     const { phase, states, accepted, outranked } = writing
     if (answer.kind === 'outranked') outranked.add(from)

@@ -472,12 +472,14 @@ export class Voter {
   // ---- Copying the registers from one committee to the next ----
 
   /** Begins to copy from the committee before, and from the new voters, which answer once they vote. */
-  private beginCopying({ before, voters }: LockVoters, now: Millis): void {
+  private beginCopying({ since, before, voters }: LockVoters, now: Millis): void {
     this.sources.clear()
     for (const host of [...before, ...voters])
       if (host !== this.self)
         this.sources.set(host, { after: '', votes: true, done: false, askAt: now })
     this.copyAt = now
+    // The only voter has told the ring that it has copied, and its disk does not know of that.
+    if (this.sources.size === 0 && this.status.since < since) this.mute()
   }
 
   private endCopying(): void {
@@ -773,7 +775,7 @@ export class Voter {
 
   // ---- The disk ----
 
-  /** Another node remembers more writes than this disk has, so the disk is an old copy and lacks promises. */
+  /** Others remember more writes than this disk has, so the disk is an old copy and lacks promises. */
   private mute(): void {
     this.turns.clear()
     const { since = 0 } = this.seats ?? {}

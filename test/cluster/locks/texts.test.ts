@@ -307,3 +307,26 @@ test('a ballot that former voters have promised to one agent is not promised to 
   world.run(5000)
   expect(stage.read('n3').text).toBe('two')
 })
+
+test('a voter with a change that was never made wakes who waits for a change only once', () => {
+  const stage = new TextStage(5, 3)
+  const { world } = stage
+  const { token } = stage.write('n4', 0, 'one')
+  world.run(100)
+  // n2 misses the text, and only n3 hears of the next one.
+  stage.link('n4 n1 n3')
+  const seen = stage.write('n4', token, 'two').token
+  world.run(4000)
+  stage.link('n4 n3')
+  stage.begin('n4', { kind: 'lock.write', after: seen, text: 'given up' })
+  world.run(7000)
+  // A ballot makes the other two agree.
+  stage.link('n5 n1 n2')
+  expect(stage.read('n5').text).toBe('two')
+  world.run(4000)
+  world.network.passes = () => true
+  expect(stage.text('n5', { kind: 'lock.read', seen, waits: true }).token).toBe(seen)
+  const waits = stage.begin('n5', { kind: 'lock.read', seen, waits: true })
+  world.run(3000)
+  expect(stage.answer(waits)).toBeUndefined()
+})

@@ -86,3 +86,51 @@ test('the answer to a renewal fits into a datagram, however long the names that 
   expect(longest).toBeGreaterThan(LOCK_NAME_BYTES)
   expect(longest).toBeLessThanOrEqual(DATAGRAM_MAX)
 })
+
+test('an agent that has ended its session takes no lock for those who still wait there', () => {
+  const stage = new Stage(4, 3)
+  const { world } = stage
+  const held = stage.ask('n4', 'doc')
+  stage.granted(held)
+  const next = stage.ask('n4', 'doc')
+  stage.release('n4', held)
+  // The end is slow on its way, and would close the session under the next holder.
+  world.network.passes = (from) => from.name !== 'n4'
+  world.tell(stage.host('n4'), { kind: 'lock.end' })
+  world.network.passes = () => true
+  world.run(TTL)
+  expect(stage.told('lock.granted', next)).toEqual([])
+})
+
+test('a grant has the note of who gets it, not of one who gave up while the voters wrote', () => {
+  const stage = new Stage(4, 3)
+  const { world } = stage
+  for (const host of world.hosts) host.writes = 100
+  const claims = ['gives up', 'gets it'].map((note, claim) => ({ claim, name: 'doc', note }))
+  world.tell(stage.host('n4'), { kind: 'lock.acquire', claims })
+  let isProposed = false
+  world.network.onSent = ({ bytes }) => {
+    isProposed ||= Buffer.from(bytes).includes('gives up')
+  }
+  world.until(() => isProposed, 1000, 1)
+  stage.release('n4', 0)
+  const { token } = stage.granted(1)
+  world.tell(stage.host('n1'), { kind: 'lock.look', query: 1, name: 'doc' })
+  world.run(100)
+  expect(world.told.at(-1)?.event).toMatchObject({ value: { token, holder: { note: 'gets it' } } })
+})
+
+test('a return counts that only the voter has heard of whose answer comes last', () => {
+  const stage = new Stage(5, 3, { link: { delay: { kind: 'uniform', from: 1, to: 1 } } })
+  const { world } = stage
+  const held = stage.ask('n4', 'doc')
+  stage.granted(held)
+  world.network.passes = (from, to) => from.name !== 'n4' || to.name === 'n3'
+  stage.release('n4', held)
+  world.run(10)
+  world.crash(stage.host('n4'))
+  let sent = 0
+  world.network.onSent = () => void sent++
+  stage.granted(stage.ask('n5', 'doc'), 2 * TTL)
+  expect(sent).toBeLessThan(100)
+})
