@@ -60,6 +60,8 @@ export async function openDns(
   }
   let datagrams = hear(udp)
   tcp.on('connection', (socket) => {
+    // A client may close its side behind its last question.
+    socket.allowHalfOpen = true
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket))
     socket.setTimeout(IDLE, () => socket.destroy())

@@ -31,6 +31,21 @@ function question(name: string): Buffer {
   return encode({ type: 'query', id: 1, questions: [{ name, type: 'A' }] })
 }
 
+test('who has closed its side behind a question gets the answer, also if that has to wait', async () => {
+  const known = deferred<NamesHost>()
+  const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
+  const socket = connect(splitAddress(starting.address)?.port ?? 0, '127.0.0.1')
+  const closed = once(socket, 'close')
+  const asked = question('n1.node.murmur.internal')
+  await once(socket.resume().end(Buffer.concat([Uint8Array.of(0, asked.length), asked])), 'finish')
+  // Another port has answered meanwhile, so this one has heard the end.
+  await resolver.resolve4('n1.node.murmur.internal')
+  known.resolve(names)
+  await closed
+  starting.close()
+  expect(socket.bytesRead).toBeGreaterThan(asked.length)
+})
+
 test('a question waits until the agent knows the others', async () => {
   const known = deferred<NamesHost>()
   const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
