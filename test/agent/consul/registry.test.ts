@@ -110,9 +110,9 @@ test('the store knows who was primary when, and that the one before fell silent'
   await until(() => primaries.filter((each) => each === 'pg1>pg2').length === 2)
 })
 
-test.each([
-  ['a history that grows line by line', (i: number) => ['service/shop/history', 120 * i] as const],
-  ['one new database after another', (i: number) => [`service/db${i}/initialize`, 28] as const],
+test.each<[string, (i: number) => [key: string, bytes: number]]>([
+  ['a history that grows line by line', (i: number) => ['service/shop/history', 120 * i]],
+  ['one new database after another', (i: number) => [`service/db${i}/initialize`, 28]],
 ])('%s leaves room for a new leader', async (_, next) => {
   const one = registry()
   const put = (key: string, bytes: number): Promise<boolean | undefined> =>

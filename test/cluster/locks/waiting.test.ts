@@ -130,7 +130,9 @@ test('a return counts that only the voter has heard of whose answer comes last',
   world.run(10)
   world.crash(stage.host('n4'))
   let sent = 0
-  world.network.onSent = () => void sent++
+  world.network.onSent = () => {
+    sent++
+  }
   stage.granted(stage.ask('n5', 'doc'), 2 * TTL)
   expect(sent).toBeLessThan(100)
 })
