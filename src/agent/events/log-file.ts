@@ -16,7 +16,7 @@ import {
 import { errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
-import type { Outlet } from './line-sink.js'
+import { descriptorOutlet, type Outlet } from './line-sink.js'
 
 /** A log in a file, and when the next file begins. */
 export interface LogFile {
@@ -36,9 +36,9 @@ const MONDAY = 3
 /** @throws {OperatorError} log.unwritable */
 export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
   let fd = openFile(given)
+  if (!fstatSync(fd).isFile()) return pipeOutlet(fd)
   // A link stays as it is, be it one to another disk or /dev/stdout.
-  const isLink = lstatSync(given).isSymbolicLink() && fstatSync(fd).isFile()
-  const path = isLink ? realpathSync(given) : given
+  const path = lstatSync(given).isSymbolicLink() ? realpathSync(given) : given
   const periodOf = (time: number): number => Math.floor((time / DAY + MONDAY) / days)
   /** The period in which a file was last put aside for its age. File systems have clocks of their own, which may lag. */
   let turnedIn: number | undefined
@@ -70,6 +70,18 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
       }
     },
     close: () => closeSync(fd),
+  }
+}
+
+/** A pipe or a terminal is never put aside, and nobody waits for its reader. */
+function pipeOutlet(fd: number): Outlet {
+  const outlet = descriptorOutlet(fd)
+  return {
+    ...outlet,
+    close: () => {
+      outlet.close()
+      closeSync(fd)
+    },
   }
 }
 

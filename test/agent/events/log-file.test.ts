@@ -1,7 +1,11 @@
 /** The log in a file: it begins anew by size and by age, and where somebody moved it away. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { execFileSync } from 'node:child_process'
 import {
+  closeSync,
+  constants,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -153,4 +157,14 @@ test('a log that is closed twice closes no other file', async () => {
   const write = opened({ path: join(folder, 'other') })
   await log.close()
   write('still open')
+})
+
+test('a pipe that nobody empties, as /dev/stdout may be, holds nobody up', () => {
+  execFileSync('mkfifo', [path])
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
+  outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
+  const line = Buffer.alloc(4 * 1024 * 1024)
+  expect(outlet.give(line)).toBeGreaterThan(0)
+  expect(outlet.give(line)).toBe(0)
+  closeSync(reader)
 })
