@@ -4,7 +4,7 @@
  * end of the process, which waits for it.
  */
 import { closeSync, openSync, renameSync, writeSync } from 'node:fs'
-import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
+import { open, readdir, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { deflate, deflateSync } from 'node:zlib'
@@ -59,7 +59,7 @@ export class RecordingFiles {
       const left = await leftBehind(path)
       if (left) await rename(path, `${path}.${last + 1}`)
       await (await open(path, 'w', PRIVATE_FILE)).close()
-      for (const number of numbers) await chmodWhereOpen(`${path}.${number}`)
+      for (const segment of await segmentsAmong(path, numbers)) await chmodWhereOpen(segment)
       if (left) await chmodWhereOpen(`${path}.${last + 1}`)
       await chmodWhereOpen(path)
       const files = new RecordingFiles(path, keep, last + (left ? 2 : 1), onFailure)
@@ -178,9 +178,8 @@ export class RecordingFiles {
 
   /** @param current the number of the segment being written, which counts as one */
   private async prune(current: number): Promise<void> {
-    for (const number of await numbersOf(this.path)) {
-      if (number <= current - this.keep) await rm(`${this.path}.${number}`, { force: true })
-    }
+    const old = (await numbersOf(this.path)).filter((number) => number <= current - this.keep)
+    for (const segment of await segmentsAmong(this.path, old)) await rm(segment, { force: true })
   }
 
   private fail(why: string): void {
@@ -197,7 +196,7 @@ export class RecordingFiles {
 /** What ends the name of a whole segment. A copy that somebody kept may end in its day, such as 20260301, and is none. */
 const NUMBER = /^(?!20\d{6}$)[1-9]\d{0,8}$/
 
-/** The numbers of the whole segments beside FILE. */
+/** The numbers that are taken beside FILE, as a rule by whole segments. */
 export async function numbersOf(path: string): Promise<number[]> {
   const name = basename(path)
   const names = await readdir(dirname(path))
@@ -209,17 +208,39 @@ export async function numbersOf(path: string): Promise<number[]> {
     .sort((a, b) => a - b)
 }
 
-/** Whether an earlier run left a recording there. Anything else is somebody's file. */
-async function leftBehind(path: string): Promise<boolean> {
+/** The paths of these numbers, without files that are somebody else's. */
+async function segmentsAmong(path: string, numbers: readonly number[]): Promise<string[]> {
+  const segments: string[] = []
+  for (const each of numbers.map((number) => `${path}.${number}`))
+    if (!(await isSpecial(each)) && (await contentOf(each)) !== 'other') segments.push(each)
+  return segments
+}
+
+/** Whether it is a device, a pipe or a socket: such are not to be read, renamed or closed to others. */
+export async function isSpecial(path: string): Promise<boolean> {
+  const found = await stat(path).catch(() => undefined)
+  return found !== undefined && !found.isFile() && !found.isDirectory()
+}
+
+/** What a file has, by its first bytes. */
+async function contentOf(path: string): Promise<'nothing' | 'recording' | 'other'> {
   const file = await open(path, 'r').catch(() => undefined)
-  if (file === undefined) return false
+  if (file === undefined) return 'nothing'
   try {
+    if ((await file.stat()).isDirectory()) return 'other'
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAGIC.length), 0, MAGIC.length, 0)
-    if (bytesRead === 0) return false
-    if (buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))) return true
+    if (bytesRead === 0) return 'nothing'
+    const isOurs = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
+    return isOurs ? 'recording' : 'other'
   } finally {
     await file.close()
   }
+}
+
+/** Whether an earlier run left a recording there. Anything else is somebody's file. */
+async function leftBehind(path: string): Promise<boolean> {
+  const content = await contentOf(path)
+  if (content !== 'other') return content === 'recording'
   throw new OperatorError(
     'record.taken',
     `${path} is no recording and was left alone.`,

@@ -11,7 +11,7 @@ import { snapshotOf } from '../../cluster/node-snapshot.js'
 import { monotonic, wallTime } from '../system/clock.js'
 import type { Log } from '../events/log.js'
 import { release } from '../system/release.js'
-import { RecordingFiles } from './files.js'
+import { isSpecial, RecordingFiles } from './files.js'
 import {
   endBytes,
   frameBytes,
@@ -228,8 +228,14 @@ export interface Opening {
   readonly log: Log
 }
 
-/** A recorder that writes files. @throws {OperatorError} when it cannot */
-export async function openRecorder({ path, size, keep, self, log }: Opening): Promise<Recorder> {
+/** A recorder that writes files; none for a device such as /dev/null. @throws {OperatorError} when it cannot */
+export async function openRecorder(opening: Opening): Promise<Recorder | undefined> {
+  const { path, size, keep, self, log } = opening
+  if (await isSpecial(path)) {
+    const next = 'Give another FILE with --record, or start without.'
+    log.say('warn', `Nothing is recorded: ${path} is no regular file. ${next}`)
+    return undefined
+  }
   const files = await RecordingFiles.open(path, keep, (why) => recorder.stop(why))
   const onStopped = (why: string): void => {
     log.say('warn', `The recording ${path} has stopped: ${why}. The agent goes on without it.`)

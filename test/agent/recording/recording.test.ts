@@ -3,7 +3,9 @@
  * by a build that decides otherwise.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
@@ -14,7 +16,7 @@ import { Replayer, type Replay, type Until } from '../../../simulations/replay/r
 import { headBytes, SNAPSHOT_BYTES } from '../../../src/agent/recording/segment.js'
 import { openRecorder } from '../../../src/agent/recording/recorder.js'
 import { release } from '../../../src/agent/system/release.js'
-import type { Log } from '../../../src/agent/events/log.js'
+import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import { Bug, known } from '../../../src/base/assert.js'
 import { network } from '../../../src/ring/replication.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
@@ -287,8 +289,8 @@ test('a state that is too large to be recorded is no reason not to start', async
     log,
   })
   expect(said).toEqual([expect.stringMatching(/has stopped: .*16 MiB.*goes on without it/)])
-  expect(recorder.wake(1e6)).toEqual(expect.any(Array))
-  await recorder.close()
+  expect(recorder?.wake(1e6)).toEqual(expect.any(Array))
+  await recorder?.close()
 })
 
 describe('what no snapshot takes ends the recording, and not the agent', () => {
@@ -325,7 +327,7 @@ describe('what no snapshot takes ends the recording, and not the agent', () => {
     const said: string[] = []
     const log = { say: (_: string, text: string) => void said.push(text) } as unknown as Log
     const self = { node, hostId: 'a', name: 'n1' }
-    await (await openRecorder({ path, size: 1e6, keep: 4, self, log })).close()
+    await (await openRecorder({ path, size: 1e6, keep: 4, self, log }))?.close()
     expect(said).toEqual([expect.stringMatching(/has stopped: .*Unknown/)])
   })
 })
@@ -356,6 +358,27 @@ test('a copy that is named after its day is no segment', async () => {
   await files.close()
   expect([files.first, readFileSync(copy, 'utf8')]).toEqual([9, 'of an incident'])
   expect(await numbersOf(path)).toEqual([6, 7, 8])
+})
+
+test('files of others that are named like segments stay as they are', async () => {
+  for (const number of [1, 2, 3]) writeFileSync(`${path}.${number}`, 'a letter', { mode: 0o400 })
+  const files = await RecordingFiles.open(path, 1, () => undefined)
+  await files.close()
+  expect([files.first, await numbersOf(path)]).toEqual([4, [1, 2, 3]])
+  expect(statSync(`${path}.3`).mode & 0o777).toBe(0o400)
+})
+
+test('a pipe or a device, such as /dev/null, is left alone, with a warning', async () => {
+  execFileSync('mkfifo', ['-m', '666', path])
+  const said: string[] = []
+  const log: Log = { ...silentLog, say: (_, text) => void said.push(text) }
+  const files = await RecordingFiles.open(join(folder, 'other'), 1, () => undefined)
+  const { node, recorder } = new RecordedPair(files, Infinity)
+  await recorder.close()
+  const self = { node, hostId: 'a', name: 'n1' }
+  expect(await openRecorder({ path, size: 1, keep: 1, self, log })).toBeUndefined()
+  expect(said).toEqual([expect.stringContaining('is no regular file')])
+  expect(statSync(path).mode & 0o777).toBe(0o666)
 })
 
 test('a process that ends while the next segment begins keeps the former one', async () => {
