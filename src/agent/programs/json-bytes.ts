@@ -32,8 +32,13 @@ export function readJsonBytes(bytes: Uint8Array): unknown {
   return within(buffers, value)
 }
 
-/** A copy with marks in the place of binary data, which are put into `binary`. */
-function without(binary: Uint8Array[], value: unknown): unknown {
+/**
+ * A copy with marks in the place of binary data, which are put into `binary`.
+ *
+ * @param isConverted whether `toJSON` gave the value: as in JSON, it is not called again
+ */
+function without(binary: Uint8Array[], value: unknown, isConverted = false): unknown {
+  if (typeof value === 'function') return undefined
   if (typeof value === 'string') return value.startsWith(MARK) ? `${MARK}${value}` : value
   if (typeof value !== 'object' || value === null) return value
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
@@ -43,8 +48,8 @@ function without(binary: Uint8Array[], value: unknown): unknown {
     return `${MARK}${binary.push(bytes) - 1}`
   }
   if (Array.isArray(value)) return value.map((each) => without(binary, each))
-  if ('toJSON' in value && typeof value.toJSON === 'function')
-    return without(binary, Reflect.apply(value.toJSON, value, []))
+  if (!isConverted && 'toJSON' in value && typeof value.toJSON === 'function')
+    return without(binary, Reflect.apply(value.toJSON, value, []), true)
   return mapped(value, (each) => without(binary, each))
 }
 

@@ -37,3 +37,13 @@ test('binary data is a Buffer, as socket.io gives it, whatever the message came 
   const [read] = readJsonBytes(new Uint8Array(jsonBytes([Uint8Array.of(1)]))) as [unknown]
   expect(Buffer.isBuffer(read)).toBe(true)
 })
+
+test('`toJSON` is called once, as in JSON', () => {
+  const counted = {
+    calls: 0,
+    toJSON(): object {
+      return { ...this, calls: this.calls + 1 }
+    },
+  }
+  expect(readJsonBytes(jsonBytes([counted]))).toEqual([{ calls: 1 }])
+})
