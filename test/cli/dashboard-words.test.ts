@@ -10,8 +10,8 @@ import { run } from '../../src/cli/run.js'
 import * as drafts from '../../src/dashboard/changes/draft.js'
 import { deleteRow, writeRow } from '../../src/dashboard/changes/row-drafts.js'
 import { headlineOf, neededText, reserveText } from '../../src/cli/layout/headline.js'
-import { stepFor } from '../../src/dashboard/changes/steps.js'
-import { knownWith, momentsIn, runsOf } from '../../src/dashboard/past/moments.js'
+import { mayForget, stepFor } from '../../src/dashboard/changes/steps.js'
+import { knownWith, momentsIn, nodesAt, runsOf } from '../../src/dashboard/past/moments.js'
 import { racksOf, seatsOf } from '../../src/dashboard/ring/seats.js'
 import { shortNames } from '../../src/dashboard/ring/short-names.js'
 import { ticksIn, timelineOf } from '../../src/dashboard/past/timeline.js'
@@ -208,6 +208,31 @@ test('the past has each moment with how things stood, and what repeats but once'
   expect(moments.map(({ livenesses }) => livenesses.get('n3'))).toEqual([
     ...['up', 'down', 'down', 'up'],
   ])
+})
+
+test.each([
+  ['comes back', 'member.up', 0],
+  ['is removed', 'member.removed', 0],
+  ['has left without giving its ranges up', 'member.left', 1],
+])('a replica that %s is down in the past, and one that joins is not there', (_, event, at) => {
+  const time = '2026-03-01T15:00:00.000Z'
+  const moment = momentsIn([
+    { time, event: 'agent.ready' },
+    { time, event, hostId: 'n3' },
+    { time, event: 'member.up', hostId: 'n4' },
+  ])[at]
+  const nodes = ['n3', 'n4'].map((name) => {
+    return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
+  })
+  const then = moment && nodesAt(moment, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
+  expect(then).toEqual([{ ...nodes[0], liveness: 'down' }])
+})
+
+test('only a node outside the ring may be forgotten, and no member that still joins', () => {
+  const steps = [{ do: 'run', argv: ['murmur', 'forget', 'n4'], says: '' }]
+  const findings = [{ ...finding('node.outside', 'n4 is down and not in the ring'), steps }]
+  const nodes = ['n4', 'n5'].map((name) => ({ name, hostId: `id of ${name}` }))
+  expect(nodes.map((node) => mayForget(node, findings))).toEqual([true, false])
 })
 
 test('an absence lasts from the first verdict to the return', () => {

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { PreviewAnswer } from '../../client/change-answers.js'
 import { MEANT_CLUSTER, MEANT_HOST } from '../../client/meant.js'
 import { shapeOf } from '../../client/question.js'
-import { sayFailure, send as request } from '../live/api.js'
+import { isRefusal, sayFailure, send as request } from '../live/api.js'
 import { Command } from '../said.js'
 import type { Draft, DraftInput } from './draft.js'
 import { Preview } from './preview.js'
@@ -24,6 +24,7 @@ interface ChangeDialogProps {
 }
 
 const GOES_ON = 'Requested. The change continues when you close this page.'
+const UNSURE = 'No answer came: the change may have been made. Look before you ask for it again.'
 
 /** How far the dialog is: nothing asked yet, previewed, refused, or asked for. */
 type Stage =
@@ -57,7 +58,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
         onAsked()
       }
     } catch (error) {
-      tell({ kind: 'refused', says: sayFailure(error) })
+      tell({ kind: 'refused', says: dry || isRefusal(error) ? sayFailure(error) : UNSURE })
     }
     if (!dry) setSent(false)
   }

@@ -10,15 +10,13 @@ import type { Draft } from './draft.js'
 interface Opened {
   readonly draft: Draft
   readonly meant: Meant
-  /** Called once the change was asked for. */
-  readonly onAsked: () => void
 }
 
 interface Operating {
   /** The roles of the token of this page. */
   readonly roles: readonly string[]
   /** Opens the dialog of a change. */
-  readonly open: (opened: Omit<Opened, 'meant'>) => void
+  readonly open: (draft: Draft) => void
 }
 
 const Operator = createContext<Operating>({ roles: [], open: () => undefined })
@@ -36,16 +34,13 @@ interface OperateProps {
 export function Operate({ self, roles, onAsked, children }: OperateProps) {
   const [opened, open] = useState<Opened | undefined>(undefined)
   return (
-    <Operator.Provider value={{ roles, open: (asked) => open({ ...asked, meant: self }) }}>
+    <Operator.Provider value={{ roles, open: (draft) => open({ draft, meant: self }) }}>
       {children}
       {opened !== undefined && (
         <ChangeDialog
           draft={opened.draft}
           meant={opened.meant}
-          onAsked={() => {
-            opened.onAsked()
-            onAsked()
-          }}
+          onAsked={onAsked}
           onClose={() => open(undefined)}
         />
       )}
@@ -60,16 +55,15 @@ export function useRole(role: string): boolean {
 
 interface ChangeButtonProps {
   readonly draft: Draft
-  readonly onAsked?: () => void
   /** The title of the draft when absent. */
   readonly children?: ComponentChildren
 }
 
-export function ChangeButton({ draft, onAsked = () => undefined, children }: ChangeButtonProps) {
+export function ChangeButton({ draft, children }: ChangeButtonProps) {
   const { open } = useContext(Operator)
   if (!useRole(draft.role ?? 'operate')) return null
   return (
-    <button type="button" aria-label={draft.title} onClick={() => open({ draft, onAsked })}>
+    <button type="button" aria-label={draft.title} onClick={() => open(draft)}>
       {children ?? draft.title} …
     </button>
   )

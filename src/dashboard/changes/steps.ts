@@ -11,6 +11,16 @@ export function stepFor({ steps = [] }: Finding, waiting: MovesAnswer): Draft | 
   return steps.flatMap(({ argv }) => (argv ? (draftOf(argv, waiting) ?? []) : []))[0]
 }
 
+/** Whether the doctor says to forget a node. The status calls `joining` both who is outside the ring and a new member of it. */
+export function mayForget(
+  { hostId, name }: Readonly<Record<'hostId' | 'name', string>>,
+  findings: readonly Finding[],
+): boolean {
+  return findings
+    .flatMap(({ steps = [] }) => steps)
+    .some(({ argv }) => argv?.[1] === 'forget' && (argv[2] === hostId || argv[2] === name))
+}
+
 /** The dialog for a command that the page can ask for. */
 function draftOf([, ...words]: readonly string[], waiting: MovesAnswer): Draft | undefined {
   const [command = '', id] = words

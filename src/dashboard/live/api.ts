@@ -40,7 +40,27 @@ export async function send({
   path,
   ...question
 }: ApiQuestion & Pick<RequestOptions, 'headers'>): Promise<unknown> {
-  return jsonIn(await reach(path, question))
+  const sent = Date.now()
+  const response = await reach(path, question)
+  compareClocks(sent, Date.parse(response.headers.get('date') ?? ''))
+  return jsonIn(response)
+}
+
+/** Milliseconds by which the clock of the agent is ahead of that of this browser. */
+let ahead = 0
+
+/** Epoch milliseconds by the clock of the agent, which has made all times in its answers. */
+export function agentTime(): number {
+  return Date.now() + ahead
+}
+
+/**
+ * Corrects `ahead` no more than an answer demands, so that it does not jump with each of them.
+ *
+ * @param date when the agent answered, cut down to a whole second; NaN where it does not say
+ */
+function compareClocks(sent: number, date: number): void {
+  if (!Number.isNaN(date)) ahead = Math.min(Math.max(ahead, date - Date.now()), date + 1000 - sent)
 }
 
 /** One request with the token; its answer may be a stream. @throws {ClientError} as `ask` */

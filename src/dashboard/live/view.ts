@@ -3,13 +3,13 @@ import type * as v from 'valibot'
 import type { Info, RepairStatusAnswer } from '../../client/answers.js'
 import type { ClusterAnswer, DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import type { AnswerShape } from '../../client/question.js'
-import { ask } from './api.js'
+import { agentTime, ask } from './api.js'
 
 export type Status = v.InferOutput<AnswerShape<'GET /v1/status'>>
 export type NodeOfView = Status['nodes'][number]
 
 export interface View {
-  /** Epoch milliseconds by the clock of this browser. */
+  /** Epoch milliseconds by the clock of the agent. */
   readonly time: number
   readonly status: Status
   readonly doctor: DoctorAnswer
@@ -36,7 +36,17 @@ export async function fetchView(): Promise<View> {
     ask('GET /v1/traffic', {}),
     ask('GET /v1/access', {}),
   ])
-  return { time: Date.now(), status, doctor, cluster, moves, repair, self, traffic, access: rights }
+  return {
+    time: agentTime(),
+    status,
+    doctor,
+    cluster,
+    moves,
+    repair,
+    self,
+    traffic,
+    access: rights,
+  }
 }
 
 /**

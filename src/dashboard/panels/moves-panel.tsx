@@ -3,6 +3,7 @@ import { formatBytes, formatSeconds } from '../../base/quantity.js'
 import type { MovesAnswer } from '../../client/change-answers.js'
 import { cancel } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
+import { agentTime } from '../live/api.js'
 import { momentOf } from '../words.js'
 
 type Move = MovesAnswer['moves'][number]
@@ -51,7 +52,7 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
 
 /** Since when it stands so, where the agent knows that. */
 function since(time: string | null | undefined): string {
-  return typeof time === 'string' ? `Since ${momentOf(Date.parse(time), Date.now())}.` : ''
+  return typeof time === 'string' ? `Since ${momentOf(Date.parse(time), agentTime())}.` : ''
 }
 
 /** How much of a movement is done, 0..1. Copying counts for 90%; then all nodes have to take the new record. */
@@ -69,7 +70,7 @@ function sayEnd({ stage, copies }: Move): string {
   if (left.length === 0 || known.length < left.length)
     return 'the time is known once the first rows have arrived.'
   const most = Math.max(...known)
-  const at = momentOf(Date.now() + most * 1000, Date.now()).slice(0, -3)
+  const at = momentOf(agentTime() + most * 1000, agentTime()).slice(0, -3)
   return `done in about ${formatSeconds(most + 1)}, at ${at}.`
 }
 

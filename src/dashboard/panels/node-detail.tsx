@@ -5,6 +5,7 @@ import { phiText } from '../../cli/layout/phi.js'
 import { duration } from '../../cli/layout/time.js'
 import { decommission, forget, remove, replace, stop, type Draft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
+import { mayForget } from '../changes/steps.js'
 import { Said } from '../said.js'
 import type { NodeOfView, View } from '../live/view.js'
 import { useAnswer } from '../live/use-answer.js'
@@ -71,7 +72,8 @@ function changesOf(shown: NodeOfView, { status, self, cluster, doctor }: View): 
   if (state === 'left' || state === 'leaving') return stops
   const isMember = cluster.epoch !== null && state !== 'joining'
   if (liveness !== 'down') return isMember ? [decommission(node), ...stops] : stops
-  if (!isMember) return [forget(node)]
+  if (!isMember)
+    return cluster.epoch === null || mayForget(node, doctor.findings) ? [forget(node)] : []
   const newcomers = status.nodes.filter((it) => it.state === 'joining' && it.liveness === 'up')
   const others = newcomers.map((each) => each.name)
   return [

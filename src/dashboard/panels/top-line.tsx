@@ -1,6 +1,6 @@
 /** The cluster, the agent whose view this is, and a way to the pages of other agents. */
 import { natural } from '../../base/natural.js'
-import { hasToken, setToken } from '../live/api.js'
+import { agentTime, hasToken, setToken } from '../live/api.js'
 import type { LiveState } from '../live/live.js'
 import { pageOf } from '../live/pages.js'
 import type { View } from '../live/view.js'
@@ -38,7 +38,7 @@ export function TopLine({ known, view, onSigned }: TopLineProps) {
         <strong>{status.cluster}</strong>
         <span class="soft">
           as {self.name} sees it
-          {known.silentSince === undefined ? ' now' : ` at ${momentOf(view.time, Date.now())}`}
+          {known.silentSince === undefined ? ' now' : ` at ${momentOf(view.time, agentTime())}`}
         </span>
       </p>
       {others.length > 0 && (

@@ -1,5 +1,6 @@
 /** The events of an agent as a history: what happened, and how each node was seen from then on. */
 import { eventDetails, type ToldEvent } from '../../cli/layout/event-words.js'
+import type { DrawnNode } from '../ring/seats.js'
 import { phraseOf } from './phrases.js'
 
 /** How the agent saw a node: `away` after it left or was removed, `unmet` before the agent knew it. */
@@ -36,6 +37,11 @@ const LIVENESS_AFTER: Readonly<Record<string, PastLiveness>> = {
   'member.down': 'down',
   'member.left': 'away',
   'member.removed': 'away',
+}
+
+const LIVENESS_BEFORE: Readonly<Record<string, PastLiveness>> = {
+  'member.up': 'unmet',
+  'member.removed': 'down',
 }
 
 /** Fields of events that are for programs only. */
@@ -95,15 +101,15 @@ export function momentsIn(events: readonly ToldEvent[]): PastMoment[] {
 }
 
 /**
- * How the agent saw each node before the first of these events. Where it says that a node came up, the
- * node was unknown before; after any other first event it must have been up.
+ * How the agent saw each node before the first of these events. Where it says that a node came up, it did not
+ * hear the node before; only one that is down is removed; after any other first event it must have been up.
  */
 function before(events: readonly ToldEvent[]): Map<string, PastLiveness> {
   const livenesses = new Map<string, PastLiveness>()
   for (const { event, hostId } of events) {
     const liveness = LIVENESS_AFTER[event]
     if (liveness === undefined || livenesses.has(hostId ?? '')) continue
-    livenesses.set(hostId ?? '', event === 'member.up' ? 'unmet' : 'up')
+    livenesses.set(hostId ?? '', LIVENESS_BEFORE[event] ?? 'up')
   }
   return livenesses
 }
@@ -122,6 +128,26 @@ function details({ why, words, ...event }: ToldEvent): string {
   return [place.replaceAll(/ \(phi [^)]*\)/g, ''), reasons, typeof words === 'string' ? words : '']
     .filter((part) => part !== '')
     .join(': ')
+}
+
+/**
+ * The nodes of an earlier moment, as the agent saw them then.
+ *
+ * @param ranges of that moment, with the nodes that are their replicas
+ */
+export function nodesAt(
+  { livenesses }: PastMoment,
+  ranges: { readonly epoch: number | null; readonly nodes: readonly DrawnNode[] } | undefined,
+  now: readonly DrawnNode[],
+): readonly DrawnNode[] {
+  const areMembers = ranges !== undefined && ranges.epoch !== null
+  return (ranges?.nodes ?? now).flatMap((node) => {
+    const seen = livenesses.get(node.hostId) ?? node.liveness
+    const isAbsent = seen === 'unmet' || seen === 'away'
+    if (isAbsent && !areMembers) return []
+    // The ranges of a member lack its copy, for whatever reason the agent did not hear it.
+    return [{ ...node, liveness: isAbsent ? 'down' : seen, state: 'normal' } as const]
+  })
 }
 
 /** Whether a node that is seen so needs attention, or has left. */

@@ -1,5 +1,5 @@
 /** A form that finds the replicas of a key, and shows which version of its row each of them has. */
-import { useEffect, useMemo, useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import type { EndpointsAnswer } from '../../client/answers.js'
 import { sayFailure } from '../live/api.js'
 import { useAnswer } from '../live/use-answer.js'
@@ -16,25 +16,24 @@ interface KeyFormProps {
 
 export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyFormProps) {
   const [key, setKey] = useState('')
-  /** An object of its own for each search, so that searching for the same key once more asks for its row anew. */
-  const [sought, setSought] = useState({ key: '' })
+  const [sought, setSought] = useState('')
   // Asked for with each view: the key may move, and its nodes go down and come back.
   const { answer, refusal, isLate } = useAnswer(
     'GET /v1/endpoints',
-    sought.key === '' ? undefined : { keyspace: keyspace || 'any', key: sought.key },
+    sought === '' ? undefined : { keyspace: keyspace || 'any', key: sought },
     time,
   )
   // Nothing in between, so that the row of one key is never shown as that of the next.
   const found = isLate ? undefined : answer
   useEffect(() => onFound(found), [found])
-  const row = useMemo(() => ({ keyspace, key: sought.key }), [keyspace, sought])
+  const row = { keyspace, key: sought }
   return (
     <>
       <form
         class="key"
         onSubmit={(event) => {
           event.preventDefault()
-          setSought({ key })
+          setSought(key)
         }}
       >
         <label>
@@ -61,7 +60,7 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
         )}
         <button type="submit">Find</button>
         <output>
-          {found && `${sought.key} is on ${found.endpoints.map(sayEndpoint).join(', ')}.`}
+          {found && `${sought} is on ${found.endpoints.map(sayEndpoint).join(', ')}.`}
           {!isLate && refusal && sayFailure(refusal)}
         </output>
       </form>

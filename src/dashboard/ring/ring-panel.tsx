@@ -6,11 +6,10 @@ import { ChangeButton } from '../changes/operate.js'
 import type { View } from '../live/view.js'
 import { sayFailure } from '../live/api.js'
 import { useAnswer } from '../live/use-answer.js'
-import type { PastMoment } from '../past/moments.js'
+import { nodesAt, type PastMoment } from '../past/moments.js'
 import { momentOf } from '../words.js'
 import { KeyForm } from './key-form.js'
 import { RingPicture } from './ring-picture.js'
-import type { DrawnNode } from './seats.js'
 import { spanAt, spansOf, turnOfToken, type RingArc } from './spans.js'
 
 interface RingPanelProps {
@@ -103,19 +102,6 @@ function caption(view: View, ranges: RangesAnswer | undefined, span?: RingArc): 
   const { length } = ranges.ranges
   if (ranges.replicationFrom !== 'record') return `${length} ranges, and no keyspace yet.`
   return `${ranges.keyspace}: ${length} ranges, ${ranges.replication}.`
-}
-
-/** The nodes of an earlier moment, as the agent saw them then. */
-function nodesAt(
-  { livenesses }: PastMoment,
-  ranges: RangesAnswer | undefined,
-  now: readonly DrawnNode[],
-): readonly DrawnNode[] {
-  return (ranges?.nodes ?? now).flatMap((node) => {
-    const liveness = livenesses.get(node.hostId) ?? node.liveness
-    if (liveness === 'unmet' || liveness === 'away') return []
-    return [{ ...node, liveness, state: 'normal' as const }]
-  })
 }
 
 /** The width of an element, for the picture inside it. */

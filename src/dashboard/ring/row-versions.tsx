@@ -1,5 +1,4 @@
 /** Which version of a row each replica has, with buttons to write and to delete it. */
-import { useEffect, useState } from 'preact/hooks'
 import type { ReplicasAnswer } from '../../client/row-answers.js'
 import { sayVersion, valueOf, writtenAt } from '../../cli/layout/replicas.js'
 import { ChangeButton, useRole } from '../changes/operate.js'
@@ -18,24 +17,17 @@ interface RowVersionsProps {
 /** Shows nothing where agents keep no rows, or where the user may not read them. */
 export function RowVersions({ row, time }: RowVersionsProps) {
   const isAdmitted = useRole('rows')
-  const [changes, setChanges] = useState(0)
-  const [differs, setDiffers] = useState(false)
-  // While replicas differ they are asked with each view, until repair has made them equal.
-  const last = differs ? time : 0
+  // Asked for with each view: others write the row too, and repair makes its replicas equal.
   const { answer: found } = useAnswer(
     'GET /v1/kv/:keyspace/:key/replicas',
     isAdmitted ? { ...row } : undefined,
-    row,
-    changes,
-    last,
+    time,
   )
-  useEffect(() => setDiffers(found?.replicas.some((each) => !each.newest) === true), [found])
   if (found === undefined) return null
   const newest = found.replicas.find((each) => each.newest)
   const versions = grouped(found.replicas, ({ why, stamp }) => why ?? stamp ?? '')
   const held = newest?.found === true ? valueOf(newest) : null
   const isSilent = found.replicas.every(({ why }) => why !== null)
-  const again = (): void => setChanges(changes + 1)
   return (
     <div class="row">
       <Table columns={['Replicas', 'Have', 'Value']}>
@@ -44,8 +36,8 @@ export function RowVersions({ row, time }: RowVersionsProps) {
         ))}
       </Table>
       <p class="buttons">
-        <ChangeButton draft={writeRow(row, isSilent ? undefined : held)} onAsked={again} />
-        {held !== null && <ChangeButton draft={deleteRow(row, held)} onAsked={again} />}
+        <ChangeButton draft={writeRow(row, isSilent ? undefined : held)} />
+        {held !== null && <ChangeButton draft={deleteRow(row, held)} />}
       </p>
     </div>
   )

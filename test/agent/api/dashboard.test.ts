@@ -107,6 +107,10 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await dialog.getByRole('button', { name: 'Write user:17' }).click()
     await press('Close')
     await versions(/^n\d, n\d, n\d the newest, of [\d:]+ Ada$/).waitFor()
+    // What others write is shown too.
+    await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
+    await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    await versions(/ Grace$/).waitFor()
   })
 
   test('changes a setting of several lines without spoiling it', async () => {
@@ -166,11 +170,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('takes no silent replica for one without the row, and no other day for today', async () => {
+  test('takes no silence for an answer, no other day for today, and no wrong clock for right', async () => {
     const silent = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
     const replicas = [{ ...silent, found: false, value: null, encoding: 'utf8' }]
     const intents = [{ id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' }]
     const own = await browser.newPage()
+    await own.clock.setSystemTime(Date.now() + 3 * 86_400_000)
+    await own.route(/kv\/shop\/a$/, (route) => route.abort())
     await own.route(/replicas/, (route) =>
       route.fulfill({ json: { keyspace: 'shop', key: 'a', replicas } }),
     )
@@ -183,8 +189,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await press('Find', own)
     await press('Write a', own)
     const said = await own.getByRole('dialog').locator('.words').textContent()
+    await own.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
+    const outcome = await own.getByRole('dialog').locator('.grave').textContent()
+    const node = await own.locator('tr.up').first().textContent()
     await own.close()
-    expect([said, since]).toEqual([
+    expect([outcome, node, said, since]).toEqual([
+      expect.stringContaining('may have been made'),
+      expect.stringMatching(/for \d+ (s|min)/),
       expect.stringMatching(/^No replica answers/),
       expect.stringMatching(/^Since 2020-03-1/),
     ])
