@@ -1,7 +1,7 @@
 /** What a dry run says: who copies how much, from whom, and about how many bytes. */
 import { expect, test } from '@jest/globals'
 import type { RingChange } from '../../src/cluster/intent.js'
-import { changePreview, type ChangePreview } from '../../src/cluster/changes/preview.js'
+import { changePreview, preview, type ChangePreview } from '../../src/cluster/changes/preview.js'
 import { network } from '../../src/ring/replication.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
@@ -41,4 +41,37 @@ test('bytes are not known where one that holds rows does not say how many', () =
   const seen = of({ kind: 'leave', hostId: idOf('n4'), force: false }, three)
   expect(seen.bytes).toBeNull()
   expect(copies(seen).flows.map(({ bytes }) => bytes)).toEqual(copies(seen).flows.map(() => null))
+})
+
+const called = (from: number, to: number): string[] =>
+  Array.from({ length: to - from + 1 }, (_, i) => `n${from + i}`)
+
+/** What a wish comes to in a ring without rows, while some are down. */
+function outlook(ring: readonly string[], down: readonly string[], wish: RingChange): string {
+  const away = down.map((name) => idOf(name.split('@')[0] ?? ''))
+  return preview(founders(...ring), wish, idOf('n1'), (hostId) => away.includes(hostId)).kind
+}
+
+test('a node does not leave voters behind of whom too few are up', () => {
+  const leave = { kind: 'leave', hostId: idOf('n2'), force: false } as const
+  expect(outlook(called(1, 3), ['n3'], leave)).toBe('waits')
+  expect(outlook(called(1, 4), ['n4'], leave)).toBe('done')
+  expect(outlook(called(1, 3), ['n2'], leave)).toBe('done')
+})
+
+test('a committee does not give way to all members while half of these are down', () => {
+  const ring = called(1, 51)
+  const { committee } = founders(...ring).record
+  const down = ring.filter((name) => !committee.includes(idOf(name))).slice(0, 26)
+  const remove = (count: number): RingChange => {
+    return { kind: 'remove', hostIds: down.slice(0, count).map(idOf), loseData: false }
+  }
+  expect([1, 2].map((count) => outlook(ring, down, remove(count)))).toEqual(['waits', 'done'])
+})
+
+test('a newcomer does not bring about a committee of which most are down', () => {
+  const down = called(42, 50).map((name) => `${name}@${name}`)
+  const join = { kind: 'join', who: newcomer('n51') } as const
+  expect(outlook([...called(1, 41), ...down], down, join)).toBe('waits')
+  expect(outlook([...called(1, 41), ...down], down.slice(5), join)).toBe('done')
 })

@@ -224,3 +224,14 @@ test('all services that an agent takes may fail at once, however long their ids 
   const told = unwellBytes(services.map(({ id }) => ({ id, state: 'failing', words })))
   expect(readUnwell(told ?? new Uint8Array())).toHaveLength(104)
 })
+
+test('not while another voter on locks has an old disk, and votes on the ring alone', () => {
+  const sealed = founders('n1', 'n2', 'n3')
+  const locks = { since: 1, voters: ['n1', 'n2', 'n3'].map(idOf), before: [], began: 1, resets: 0 }
+  const [view, ring] = seenOf({ ...sealed, record: { ...sealed.record, locks } })
+  const value = findingsFactBytes([{ ...REFUSED, code: 'locks.old-disk' }]) ?? new Uint8Array()
+  const members = view.members.map((each) =>
+    each.name === 'n2' ? { ...each, facts: [{ key: FINDINGS_FACT, value, version: 1 }] } : each,
+  )
+  expect(objectionsTo({ ...view, members }, ring).map(({ code }) => code)).toEqual(['locks.frozen'])
+})

@@ -370,3 +370,17 @@ test('a keyspace that would need a node that is being removed is made after the 
   copy(world)
   settle(world, world.live, (it) => it.members.length === 4 && it.keyspaces.length === 2)
 })
+
+test('a decommission that would freeze the ring waits, until the dead voter is removed', () => {
+  const { world, hosts } = founded(3, { seed: 1 })
+  const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+  world.run(5000)
+  kill(world, n3)
+  intend(world, n2, leave(n2))
+  world.run(10_000)
+  expect(ringOf(n1).holds).toMatchObject([
+    { why: 'n3 is down, and too few voters would be left', missing: [n3.hostId] },
+  ])
+  intend(world, n1, remove(n3))
+  settle(world, [n1], (record) => membersIn(record).join() === 'n1')
+})

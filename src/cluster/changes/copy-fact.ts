@@ -122,11 +122,11 @@ export function keptIn({ members }: GossipView): Map<HostId, string> {
   )
 }
 
-/** The progress of all copies in the cluster, in order of host id. */
+/** The progress of all copies in the cluster, in order of host id. A node that is down copies nothing. */
 export function copiesIn({ members }: GossipView): NodeCopies[] {
-  return members.flatMap(({ name, hostId, gone, facts }) => {
-    const fact = gone === null ? facts.find(({ key }) => key === COPY_FACT) : undefined
-    if (fact === undefined) return []
+  return members.flatMap(({ name, hostId, gone, liveness, facts }) => {
+    const fact = facts.find(({ key }) => key === COPY_FACT)
+    if (fact === undefined || gone !== null || liveness === 'down') return []
     return readCopyFact(fact.value).map((each) => ({ name, hostId, ...each }))
   })
 }

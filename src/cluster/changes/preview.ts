@@ -3,6 +3,7 @@
  * would come of it, what it would wait for, who would own how much, and who would copy what from whom.
  */
 import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { listed } from '../../base/listed.js'
 import type { HostId } from '../../gossip/identity.js'
 import { ownershipOf } from '../../ring/ownership.js'
 import { placed, type Placement } from '../../ring/placement.js'
@@ -11,6 +12,7 @@ import { simple } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
 import { transfer } from '../../ring/transfer.js'
 import { intentOf, type RingChange } from '../intent.js'
+import { ALL_VOTE } from '../plan/committee.js'
 import { refillsOf } from '../plan/footprint.js'
 import { changesOf, replicationAfter, ringAfter, ringAfterMove, ringOf } from '../plan/layout.js'
 import { acksOf, NO_INPUTS, planned, type Blocked, type Planned } from '../plan/plan.js'
@@ -19,12 +21,16 @@ import { command, type RequestVerdict } from '../plan/step.js'
 import { GIVING_UP_LEVEL } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import {
+  hasVote,
+  majority,
   memberOf,
   nameIn,
   namesIn,
   type Move,
   type RecordKeyspace,
+  type RecordMember,
   type RingRecord,
+  votersOf,
 } from '../record/record.js'
 import { recoverySteps } from '../recovery-advice.js'
 
@@ -52,7 +58,7 @@ export function preview(
   const asked = meaningOf(wish, current.record).map((each) => intentOf(author, epoch, 0, each))
   const intents = [...asked].sort((a, b) => (a.id < b.id ? -1 : 1))
   const next = planned(current, { ...NO_INPUTS, intents })
-  const [stranded] = movesThatCannotEnd(current.record, next, isAway, isMute)
+  const [stranded] = strandedIn(current.record, next, isAway, isMute)
   if (stranded !== undefined) return waiting(stranded)
   const taken = next.kind === 'next' ? next.taken : []
   const said: string[] = []
@@ -115,19 +121,79 @@ export function joinOf(record: RingRecord, hostId: HostId): Move | undefined {
 
 // ---- What it would wait for ----
 
+type NextRecord = Extract<Planned, { kind: 'next' }>
+
 /**
- * The movements that a plan begins and that absent nodes would keep from ending, with advice. The planner knows no liveness,
- * so proposers and voters look through its plans here too, and begin none of these.
+ * The changes of a plan that have to wait for absent nodes, with advice. The planner knows no liveness, so proposers and
+ * voters look through its plans here too, and begin none of these.
  *
  * @param isMute see `missingFor`
  */
-export function movesThatCannotEnd(
+export function strandedIn(
   record: RingRecord,
   planned: Planned,
   isAway: IsAway,
-  isMute?: IsAway,
+  isMute: IsAway = () => false,
 ): Blocked[] {
   if (planned.kind === 'nothing') return []
+  const unending = movesThatCannotEnd(record, planned, isAway, isMute)
+  return unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
+}
+
+/** The changes after which too few voters would be there: the ring could not even remove the dead any more. */
+function changesThatFreeze(
+  record: RingRecord,
+  planned: NextRecord,
+  isAway: IsAway,
+  isMute: IsAway,
+): Blocked[] {
+  const lacking = (voters: readonly RecordMember[]): HostId[] => {
+    const unable = voters.map(({ hostId }) => hostId).filter((id) => isAway(id) || isMute(id))
+    return voters.length - unable.length < majority(voters.length) ? unable : []
+  }
+  return planned.taken.flatMap(({ intent: { id, wish }, verdict }): Blocked[] => {
+    if (verdict.kind !== 'done') return []
+    const missing = lacking(votersAfter(wish, record, planned.record, isAway))
+    // A ring that is frozen already says so itself.
+    if (missing.length === 0 || lacking(votersOf(record)).length > 0) return []
+    const down = missing.filter(isAway)
+    const names = listed(missing.map((hostId) => nameIn(planned.record, hostId)))
+    const are = missing.length === 1 ? 'is down' : 'are down'
+    const why = `${names} ${down.length === missing.length ? are : 'cannot vote'}, and too few voters would be left`
+    const advice = down.length === 0 ? SEE_DISK : whatToDo(record, down, planned.record)
+    return [{ id, why, missing, ...advice }]
+  })
+}
+
+/**
+ * Who votes once a change has ended; nobody for one that cannot cost the majority. A leave can, and so can a change by which a
+ * committee takes the place of all members, or gives way to them.
+ */
+function votersAfter(
+  { kind }: RingChange,
+  before: RingRecord,
+  after: RingRecord,
+  isAway: IsAway,
+): readonly RecordMember[] {
+  const hadCommittee = before.committee.length > 0
+  if (kind === 'join') return hadCommittee || after.committee.length === 0 ? [] : votersOf(after)
+  if (kind !== 'leave' && !(kind === 'remove' && hadCommittee)) return []
+  const going = new Set(
+    after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),
+  )
+  const able = after.members.filter(hasVote)
+  if (able.filter(({ hostId }) => !going.has(hostId)).length > ALL_VOTE) return votersOf(after)
+  // A leave may end before the removal of the dead does.
+  return able.filter(({ hostId }) => !going.has(hostId) || (kind === 'leave' && isAway(hostId)))
+}
+
+/** The movements that a plan begins and that absent nodes would keep from ending. */
+function movesThatCannotEnd(
+  record: RingRecord,
+  planned: NextRecord,
+  isAway: IsAway,
+  isMute: IsAway,
+): Blocked[] {
   const known = new Set(record.moves.map(({ id }) => id))
   return planned.record.moves.flatMap((move): Blocked[] => {
     if (known.has(move.id)) return []

@@ -19,7 +19,7 @@ import type { HostId } from '../../gossip/identity.js'
 import { givenUpBy, newcomerIn, sayChange, type Intent, type Newcomer } from '../intent.js'
 import type { Requests } from './requests.js'
 import { objectionTo } from './rules.js'
-import { movesThatCannotEnd, withAdvice } from './preview.js'
+import { strandedIn, withAdvice } from './preview.js'
 import { acksWithin, isMoving, type Own } from './acks.js'
 import type { Peers } from '../peers.js'
 import { rankHash } from '../plan/committee.js'
@@ -515,11 +515,11 @@ export class Proposals {
     return this.strandedBy(record, mine)[0]?.why
   }
 
-  /** The movements that a plan begins and that could not end now. */
+  /** The changes of a plan that could not end now, or that would freeze the ring. */
   private strandedBy(record: RingRecord, plan: Planned): readonly Blocked[] {
     const { peers } = this.parts
     const isAway = (hostId: HostId): boolean => !peers.isPresent(hostId)
-    return movesThatCannotEnd(record, plan, isAway, (hostId) => peers.isMute(hostId))
+    return strandedIn(record, plan, isAway, (hostId) => peers.isMute(hostId))
   }
 
   // Nobody has anything to propose.

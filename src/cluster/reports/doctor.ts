@@ -21,7 +21,7 @@ import { type Away, awayFrom } from './away.js'
 import { dataDangers } from './data-dangers.js'
 import { encryptionFindings } from './encryption-findings.js'
 import type { Finding } from './finding.js'
-import { toldBy } from './findings-fact.js'
+import { muteOnLocks, toldBy } from './findings-fact.js'
 import { DIGITS_SHOWN, ringMissing, seedForeign } from './no-ring.js'
 import { OLD_DISKS } from './lacking.js'
 import { calledIn, shownIn } from '../recovery-advice.js'
@@ -106,7 +106,7 @@ function seenFrom(
     ...ringForeign(view, ring, record),
     ...voterMute(record, away),
     ...votersFew(record, away, view),
-    ...locksFrozen(record, away),
+    ...locksFrozen(record, away, view),
     ...dataDangers(record, away, view, now),
     ...copiesUnproved(view, record, away, now),
     ...nodeDown(record, away),
@@ -234,7 +234,9 @@ function recordDoubted(
     // Without a majority this node cannot know whether it is itself the one with the old disk.
     const isSure = away.lacking !== 'voters'
     const renewed = isSure ? renewing(record, away, by) : []
-    const isAgreed = peers.every((each) => each.hostId === by || each.digest === current?.digest)
+    // The last word of a node that left is remembered for days.
+    const others = peers.filter(({ hostId }) => hostId !== by && memberOf(record, hostId))
+    const isAgreed = others.every((each) => each.digest === current?.digest)
     const isRefuted = renewed.length > 0 && away.down.size === 0 && isAgreed
     // All voters run, and too few of them vote: there is nobody to start.
     const certain = isRefuted ? renewed : isSure || away.down.size > 0 ? [] : mending(record, away)
@@ -334,7 +336,7 @@ function movementWaits(
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
-  return ring.holds.map(({ id, why, missing, next, behind }) => {
+  return ring.holds.map(({ id, why, missing, next, behind, steps: own = [] }) => {
     const move = record.moves.find((other) => other.id === id)
     const intent = ring.intents.find((other) => other.id === id)
     const called = move ? describe(record, move) : intent ? sayChange(intent.wish, record) : ''
@@ -352,10 +354,12 @@ function movementWaits(
     const mayCancel =
       move === undefined ? behind === undefined : preview(current, wish, view.self).kind === 'done'
     const isBack = move?.stage === 'back' && next !== undefined
+    const code = move ? 'movement.waits' : 'intent.waits'
+    const found = { code, grave: false, what: `${what}: ${why}` } as const
+    // It waits for no node: room in the record does not come by itself.
+    if (missing.length === 0 && own.length > 0) return { ...found, ...advise(...own) }
     return {
-      code: move ? 'movement.waits' : 'intent.waits',
-      grave: false,
-      what: `${what}: ${why}`,
+      ...found,
       ...(isBack
         ? advise(next)
         : steps.length > 0 && !names.every((name) => startable.includes(name))
@@ -447,17 +451,19 @@ function votersFew(record: RingRecord, away: Away, { members }: GossipView): Fin
 }
 
 /** Too few lock voters are up, or too few of those from whom new ones have to copy, so that no lock can be granted. */
-function locksFrozen(record: RingRecord, away: Away): Finding[] {
+function locksFrozen(record: RingRecord, away: Away, view: GossipView): Finding[] {
   const { voters = [], before = [] } = record.locks ?? {}
+  const old = muteOnLocks(view)
   for (const those of [voters, before]) {
-    const lost = those.filter((hostId) => away.down.has(hostId) || away.mute.has(hostId))
+    const lost = those.filter((id) => away.down.has(id) || away.mute.has(id) || old.has(id))
     if (lost.length === 0 || those.length - lost.length >= majority(those.length)) continue
     const who =
       those === voters ? 'voters of the locks' : 'former voters, from whom the locks are copied,'
     const what =
       `no lock can be granted: ${lost.length} of ${those.length} ${who} are ` +
       `down or do not vote (${namesIn(record, lost)})`
-    return [{ code: 'locks.frozen', grave: true, what, ...advise(...mending(record, away)) }]
+    const steps = mending(record, { ...away, outdated: new Set([...away.outdated, ...old]) })
+    return [{ code: 'locks.frozen', grave: true, what, ...advise(...steps) }]
   }
   return []
 }

@@ -9,7 +9,7 @@ import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { STEPS_LEVEL } from '../record/features.js'
-import type { Finding } from './finding.js'
+import type { Finding, FindingCode } from './finding.js'
 
 export const FINDINGS_FACT = 'findings'
 
@@ -63,10 +63,18 @@ export function findingsIn({ facts }: Pick<MemberView, 'facts'>): readonly Findi
 }
 
 /** Live nodes whose store takes no rows, by their own word: they count for no majority of copies. */
-export function refusing({ members }: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
+export function refusing(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
+  return telling(view, 'rows.refused')
+}
+
+/** Live nodes that do not vote on locks, by their own word. They may still vote on the ring. */
+export function muteOnLocks(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
+  return telling(view, 'locks.old-disk')
+}
+
+function telling({ members }: Pick<GossipView, 'members'>, told: FindingCode): ReadonlySet<HostId> {
   const found = members.filter(
-    (member) =>
-      member.liveness !== 'down' && findingsIn(member).some(({ code }) => code === 'rows.refused'),
+    (member) => member.liveness !== 'down' && findingsIn(member).some(({ code }) => code === told),
   )
   return new Set(found.map(({ hostId }) => hostId))
 }

@@ -23,7 +23,7 @@ import {
   type RecordKeyspace,
   type RingRecord,
 } from '../record/record.js'
-import { refusing } from './findings-fact.js'
+import { muteOnLocks, refusing } from './findings-fact.js'
 import { muteIn } from './lacking.js'
 import type { RingView } from './ring-view.js'
 import { servicesIn, type ServiceInstance } from './service-facts.js'
@@ -88,6 +88,7 @@ export function reserveOf(
   const voting = new Set([...there].filter((hostId) => !mute.has(hostId)))
   const heard = up.filter(({ since }) => !lately || lately.now - since >= quietFor(lately.lockTtl))
   const granting = new Set(heard.map(({ hostId }) => hostId).filter((id) => voting.has(id)))
+  for (const hostId of muteOnLocks(view)) granting.delete(hostId)
   const parts = [
     ...record.keyspaces.map((keyspace) => rows(record, keyspace, serving, ailments)),
     votes(record, voting),
