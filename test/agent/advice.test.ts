@@ -471,12 +471,23 @@ test('commands that advice names to look further are taken', async () => {
   for (const command of LOOKS) expect([command, await type(scene, command)]).toEqual([command, ''])
 })
 
+const RESET = 'murmur config reset app.schema'
+
+test('a setting is taken away as the advice for a full record says', async () => {
+  const scene = founded(1, { seed: SEED })
+  const { world, hosts } = scene
+  intend(world, nth(hosts, 0), { kind: 'configure', name: 'app.schema', value: '7' })
+  settle(world, hosts, ({ config }) => config.length === 1)
+  expect(await type(scene, RESET)).toBe('')
+  settle(world, hosts, ({ config }) => config.length === 0)
+})
+
 test('every command that the doctor, the planner or the API names is typed here', () => {
   const steps = Object.values(TRIED).flatMap((tried) =>
     typeof tried === 'string' ? [] : tried.flatMap(({ ways }) => ways.flat().map(String)),
   )
   const refused = REFUSED.flatMap(([typed, , step]) => [typed, String(step)])
-  const typed = [...steps, ...refused, ...LOOKS, 'murmur cluster recover'].join('\n')
+  const typed = [...steps, ...refused, ...LOOKS, RESET, 'murmur cluster recover'].join('\n')
   const named = sourcesUnder('src/cluster', 'src/agent/api').flatMap(({ text }) =>
     [...text.matchAll(/`murmur ((?:cluster|config|keyspace) [a-z]+|[a-z]+)/g)].map(
       ([, command = '']) => command,
