@@ -11,9 +11,9 @@ import { TEXT_MARK } from '../../cluster/locks/lock.js'
 import { deferred, type Deferred } from '../system/deferred.js'
 import { unansweredOf } from '../locks/lock-error.js'
 import type { AgentLocks, TextAnswer, Unanswered } from '../locks/locks.js'
-import { EMPTY, documentIn, endSession, textOf } from './document.js'
+import { EMPTY, documentIn, endSession } from './document.js'
 import type { Changed, Document, Term } from './document.js'
-import { hasRoom, largestIn } from './room.js'
+import { fitted, hasRoom, largestIn } from './room.js'
 import { watchSessions, type SeenSession, type SessionWatchOptions } from './session-watch.js'
 import { isOf, withTerms } from './terms.js'
 
@@ -197,17 +197,16 @@ export class Registry {
     const until = this.now + PATIENCE
     for (let isRead = false; this.now < until; isRead = true) {
       const { token, document } = this
-      const next = changes.reduce((before, { apply }) => apply(before), document)
-      if (next === document) {
+      const changed = changes.reduce((before, { apply }) => apply(before), document)
+      if (changed === document) {
         // Nothing is to be changed, provided that the document was read since the callers asked.
         if (isRead) return
         await this.look(false)
         continue
       }
-      const text = textOf(next)
+      const { document: next, text } = fitted(document, changed)
       const size = utf8Length(text)
-      if (!hasRoom(size, size - this.size, document, next))
-        throw new Unavailable('full', largestIn(next))
+      if (!hasRoom(size, size - this.size)) throw new Unavailable('full', largestIn(next))
       const answer = await locks.write(NAME, token, text)
       this.see(answer, { text, document: next })
       if (answer.kind === 'lock.text' && answer.made) return

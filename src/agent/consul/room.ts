@@ -2,8 +2,9 @@
 import { advise } from '../../base/advice.js'
 import { TEXT_BYTES } from '../../cluster/locks/lock.js'
 import type { Address } from '../../base/machine.js'
+import { utf8Length } from '../../base/utf8.js'
 import type { Finding } from '../../cluster/reports/finding.js'
-import type { Document } from './document.js'
+import { textOf, type Document, type Term } from './document.js'
 import { patronictl } from './patronictl.js'
 
 /**
@@ -23,19 +24,28 @@ const NEARLY = ROOM * 0.8
  * @param size of the whole text after the change
  * @param grown by how much the change makes the text longer
  */
-export function hasRoom(size: number, grown: number, before: Document, after: Document): boolean {
-  if (grown <= 0 || size <= ROOM) return true
-  return size <= TEXT_BYTES && grown <= SMALL && !isEndless(before, after)
+export function hasRoom(size: number, grown: number): boolean {
+  return grown <= 0 || size <= (grown <= SMALL ? TEXT_BYTES : ROOM)
 }
 
-/** Whether a change is of those that are small each time, and would use up the reserve: a line of a history, or another database. */
-function isEndless(before: Document, after: Document): boolean {
-  return [...after.keys].some(([key, { value }]) => {
-    const old = before.keys.get(key)
-    if (old !== undefined && (value?.length ?? 0) <= (old.value?.length ?? 0)) return false
-    const kind = PARTS.exec(key)?.[2]
-    return kind === 'history' || (kind === 'initialize' && old === undefined)
-  })
+/**
+ * A changed document with its text. Small changes may have used up the reserve, as a history does line by line. Then terms
+ * give way to a leader or a session, first those that ended longest ago: they are only kept for people.
+ */
+export function fitted(before: Document, after: Document): { document: Document; text: string } {
+  const text = textOf(after)
+  const isVital = after.terms !== before.terms || after.sessions !== before.sessions
+  let excess = isVital ? utf8Length(text) - TEXT_BYTES : 0
+  if (excess <= 0) return { document: after, text }
+  const kept = new Set(after.terms)
+  const endOf = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
+  for (const term of [...kept].sort((a, b) => endOf(a) - endOf(b))) {
+    if (excess <= 0) break
+    excess -= utf8Length(JSON.stringify(term))
+    kept.delete(term)
+  }
+  const document = { ...after, terms: [...kept] }
+  return { document, text: textOf(document) }
 }
 
 /** The key with the largest value. */

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import {
   createSession,
+  deleteKey,
   documentIn,
   putKey,
   renewSession,
@@ -34,6 +35,10 @@ function registry(): Registry {
   })
   registries.push(made)
   return made
+}
+
+function put(to: Registry, key: string, bytes: number): Promise<boolean | undefined> {
+  return to.make((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
 }
 
 beforeEach(() => {
@@ -110,19 +115,45 @@ test('the store knows who was primary when, and that the one before fell silent'
   await until(() => primaries.filter((each) => each === 'pg1>pg2').length === 2)
 })
 
-test.each<[string, (i: number) => [key: string, bytes: number]]>([
-  ['a history that grows line by line', (i: number) => ['service/shop/history', 120 * i]],
-  ['one new database after another', (i: number) => [`service/db${i}/initialize`, 28]],
-])('%s leaves room for a new leader', async (_, next) => {
+test.each<[string, string, number]>([
+  ['a line of a history', 'service/old/history', ROOM - 1000 + 120],
+  ['a new database', 'service/stock/initialize', 28],
+])('%s is taken from the reserve, as in earlier releases', async (_, key, bytes) => {
   const one = registry()
-  const put = (key: string, bytes: number): Promise<boolean | undefined> =>
-    one.make((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
-  await put('service/old/history', ROOM - 1000)
-  const fill = async (): Promise<never> => {
-    for (let i = 1; ; i++) await put(...next(i))
+  await put(one, 'service/old/history', ROOM - 1000)
+  await put(one, 'service/old/config', 850)
+  expect(textOf(one.latest).length).toBeGreaterThan(ROOM)
+  expect(await put(one, key, bytes)).toBe(true)
+})
+
+test('a store without a byte to spare forgets earlier primaries for a new leader and a renewal', async () => {
+  const one = registry()
+  const [history, leader] = ['service/shop/history', 'service/shop/leader']
+  const lead = (acquire: string): Promise<boolean | undefined> =>
+    one.make((document) => putKey(document, leader, { value: btoa(acquire), acquire }))
+  const resign = (): Promise<boolean> =>
+    one.make((document) => deleteKey(document, leader, { recurse: false }))
+  const renew = (): Promise<unknown> => one.make((document) => renewSession(document, 'pg2'))
+  const spare = (): number => TEXT_BYTES - textOf(one.latest).length
+  const fill = async (): Promise<void> => {
+    for (let bytes = ROOM - 1000; spare() > 0; bytes += Math.min(spare(), 1000))
+      await put(one, history, bytes)
   }
-  await expect(fill()).rejects.toMatchObject({ why: 'full' })
-  await one.make((document) => createSession(document, 'a', { ...BEGUN, ttl: 60_000 }))
-  const leader = { value: 'cGcy', acquire: 'a' }
-  expect(await one.make((document) => putKey(document, 'service/shop/leader', leader))).toBe(true)
+  for (const id of ['pg1', 'pg2'])
+    await one.make((document) => createSession(document, id, { ...BEGUN, ttl: 60_000 }))
+  await lead('pg1')
+  await fill()
+  await resign()
+  expect(await lead('pg2')).toBe(true)
+
+  await put(one, history, 1)
+  for (const id of ['pg1', 'pg2', 'pg1']) {
+    await resign()
+    await lead(id)
+  }
+  for (let i = 0; i < 9; i++) await renew()
+  await fill()
+  await expect(put(one, 'service/shop/sync', 1)).rejects.toMatchObject({ why: 'full' })
+  expect(await renew()).toMatchObject({ renewals: 10 })
+  expect(one.latest.terms).toMatchObject([{ primary: 'pg1', until: null }, { primary: 'pg2' }])
 })

@@ -35,8 +35,7 @@ test('a member that is called history has no history to make shorter', () => {
 })
 
 test('a store that is full takes what is small, and what makes it shorter', () => {
-  const takes = (size: number, grown: number) => hasRoom(size, grown, EMPTY, EMPTY)
-  expect([takes(ROOM + 1, 2000), takes(ROOM + 1, 100), takes(ROOM * 2, -1)]).toEqual([
+  expect([hasRoom(ROOM + 1, 2000), hasRoom(ROOM + 1, 100), hasRoom(ROOM * 2, -1)]).toEqual([
     false,
     true,
     true,
