@@ -24,6 +24,8 @@ export class KeptServices {
   /** What the file has or will have, as JSON. */
   private text = '[]'
   private isWaiting = false
+  /** Whether the disk has refused the last write. */
+  private isBehind = false
   /** The last write: the next one begins after it. */
   written = Promise.resolve()
 
@@ -49,17 +51,19 @@ export class KeptServices {
 
   keep(services: Kept): void {
     const text = JSON.stringify(services)
-    if (text === this.text) return
+    if (text === this.text && !this.isBehind) return
     this.text = text
     if (this.isWaiting) return
     this.isWaiting = true
     this.written = this.written
       .then(() => {
         this.isWaiting = false
+        this.isBehind = false
         return replaceFile(this.path, this.text)
       })
-      .catch((error: unknown) =>
-        this.warn(`A restart would forget the last changes of services: ${errorText(error)}`),
-      )
+      .catch((error: unknown) => {
+        this.isBehind = true
+        this.warn(`A restart would forget the last changes of services: ${errorText(error)}`)
+      })
   }
 }

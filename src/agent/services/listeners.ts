@@ -40,6 +40,13 @@ export class ListeningPorts {
     return (this.found = text === '' ? undefined : listenersIn(text))
   }
 
+  /** Also where the number of sockets is as before. */
+  lookAnew(now: Millis): PortTable | undefined {
+    this.four.forget()
+    this.six.forget()
+    return this.look(now)
+  }
+
   close(): void {
     this.four.close()
     this.six.close()
@@ -82,9 +89,14 @@ class SocketTable {
       return (this.text = ['sockets', ...found.map(([line]) => line), ''].join('\n'))
     } catch {
       // A process that is out of files knows no more than before, and looks again.
-      this.used = undefined
+      this.forget()
       return this.text
     }
+  }
+
+  /** Has the next look read the table. */
+  forget(): void {
+    this.used = undefined
   }
 
   close(): void {

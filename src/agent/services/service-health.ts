@@ -35,7 +35,8 @@ export class ServiceHealth {
   private readonly needed: readonly CheckKind[]
   /** At most one of each kind. */
   private readonly checks = new Map<CheckKind, Checked>()
-  private isOpen = false
+  /** undefined until somebody has looked. */
+  private isOpen: boolean | undefined
   private portWords = 'nobody has looked yet'
   private draining = false
   private wasWell = false
@@ -52,7 +53,7 @@ export class ServiceHealth {
   /** Whether somebody listens at its port. @param words why nobody does */
   port(isOpen: boolean, words: string, now: Millis): void {
     // Whoever listens there now is another process, which nobody has told to end.
-    if (isOpen && !this.isOpen) this.draining = false
+    if (isOpen && this.isOpen === false) this.draining = false
     if (!isOpen) this.checks.clear()
     this.isOpen = isOpen
     this.portWords = words
@@ -100,7 +101,7 @@ export class ServiceHealth {
   /** Whether it works now, though it may not be called up yet. */
   get isWell(): boolean {
     return (
-      this.isOpen &&
+      this.isOpen === true &&
       this.needed.every((kind) => this.checks.has(kind)) &&
       [...this.checks.values()].every(({ passed }) => passed)
     )

@@ -185,8 +185,13 @@ export class Services {
 
   /** What a service says of itself, or an operator of it. @returns whether there is such a service */
   say(id: string, word: Word, words: string): boolean {
-    this.watched.get(id)?.say(word, words)
-    return this.watched.has(id)
+    const watched = this.watched.get(id)
+    if (watched === undefined) return false
+    // An end holds for the process that listens now: if that were seen only later, it would count as the next one.
+    const isEnd = word === 'draining' || (word === 'failing' && watched.unwell === undefined)
+    if (isEnd && !this.closed) this.lookUp(this.listeners.lookAnew(monotonic()))
+    watched.say(word, words)
+    return true
   }
 
   /** All are about to end. Resolves once the others have heard of it. */
@@ -204,6 +209,8 @@ export class Services {
     clearInterval(this.timer)
     this.listeners.close()
     for (const watched of this.watched.values()) watched.close()
+    // The disk may take by now what it has refused.
+    this.keep()
     await this.kept?.written
   }
 
@@ -212,13 +219,15 @@ export class Services {
     return Math.min(VALUE_MAX, Math.floor(this.host.quota() / 1024) * 512)
   }
 
+  private lookUp(listeners: PortTable | undefined): void {
+    if (listeners === this.looked) return
+    this.looked = listeners
+    for (const watched of this.watched.values()) if (listeners) watched.look(listeners)
+  }
+
   private look(): void {
     const now = monotonic()
-    const listeners = this.listeners.look(now)
-    if (listeners !== this.looked) {
-      this.looked = listeners
-      for (const watched of this.watched.values()) if (listeners) watched.look(listeners)
-    }
+    this.lookUp(this.listeners.look(now))
     if (this.told.whole === '[]') return
     for (const [id, watched] of this.watched)
       if (watched.absence(now) > (watched.setting.forget ?? Infinity) * 1000) this.remove(id)

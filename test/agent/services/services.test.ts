@@ -218,3 +218,41 @@ test('a file of services that cannot be read is named', () => {
   rmSync(directory, { recursive: true })
   expect(warnings).toEqual([expect.stringContaining('services.json cannot be read')])
 })
+
+test.each(['draining', 'failing'] as const)(
+  'a process that has just taken the place of another stays %s where it says so',
+  async (word) => {
+    jest.useFakeTimers({ doNotFake: ['nextTick'] })
+    services.add('web', { name: 'web', port })
+    server.close()
+    server = createServer()
+    await once(server.listen(port, '127.0.0.1'), 'listening')
+    services.say('web', word, '')
+    jest.advanceTimersByTime(6000)
+    expect(unwell()).toEqual([`web ${word}`])
+  },
+)
+
+test('one that is drained before its first connection stands goes on draining', async () => {
+  services.add('web', { name: 'web', host: 'localhost', port })
+  services.add('other', { name: 'web', host: 'localhost', port })
+  services.say('web', 'draining', '')
+  await until(() => !unwell().includes('other starting'))
+  expect(unwell()).toEqual(['web draining'])
+})
+
+test('services that the disk has refused are written when they are told again', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
+  const path = join(directory, 'services.json')
+  const kept = new KeptServices(directory, () => undefined)
+  services.resume(kept, () => undefined)
+  mkdirSync(path)
+  services.add('web', { name: 'web', port })
+  await kept.written
+  rmSync(path, { recursive: true })
+  services.add('web', { name: 'web', port })
+  await kept.written
+  const ids = new KeptServices(directory, () => undefined).read().map(([id]) => id)
+  rmSync(directory, { recursive: true })
+  expect(ids).toEqual(['web'])
+})
