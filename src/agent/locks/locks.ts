@@ -327,7 +327,7 @@ export class AgentLocks {
       answer.kind === kind || answer.kind === 'lock.unanswered'
     return new Promise((resolve) => {
       this.asked.set(query.query, (answer) => resolve(fits(answer) ? answer : none(query.query)))
-      if (this.host.command(query) !== undefined) this.hear(none(query.query, 'ring'))
+      if (this.host.command(query) !== undefined) this.hear(none(query.query))
     })
   }
 
@@ -430,8 +430,8 @@ function unanswered(name: string): LockError {
   return new LockError('lock.majority', `No voter has answered yet for the lock ${name}.`)
 }
 
-function none(query: number, why: Unanswered['why'] = 'majority'): Unanswered {
-  return { kind: 'lock.unanswered', query, why }
+function none(query: number): Unanswered {
+  return { kind: 'lock.unanswered', query, why: 'majority' }
 }
 
 /** @throws {LockError} lock.name, with a sentence that does not repeat it */

@@ -455,6 +455,10 @@ export async function forward(
   { wait = WAIT, repeatable = false }: AskOptions,
 ): Promise<Uint8Array> {
   const end = monotonic() + wait
+  if (Number.isNaN(end)) {
+    mistaken('wait', `wait: ${wait} is no time. The ask goes on for ${WAIT} ms.`)
+    return forward(to, { repeatable })
+  }
   /** The owner that the last node named in place of itself. It is followed once, for two may name each other. */
   let named: HostId | undefined
   let last = to.owner()

@@ -230,3 +230,8 @@ test('who waits for ever does so for longer than a timer runs', async () => {
   await first.release()
   expect(await second).toBe('granted')
 })
+
+test('a question that the node has no room for does not blame the ring', async () => {
+  jest.spyOn(locks.host, 'command').mockReturnValue('too many texts are asked for here')
+  expect(await locks.read('text', 0, false)).toMatchObject({ why: 'majority' })
+})

@@ -337,3 +337,19 @@ test('the owner of a key is known as soon as the program takes part', async () =
   expect(rooms.owner('lobby')?.hostId).toBe('a')
   await rooms.close()
 })
+
+test('an ask whose wait is no number ends after the usual time', async () => {
+  const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  jest.useFakeTimers()
+  let pauses = 0
+  const pause = (most: number): Promise<void> => {
+    jest.advanceTimersByTime(most || 1)
+    return ++pauses < 100 ? Promise.resolve() : Promise.reject(new Error('it does not end'))
+  }
+  const nowhere = { owner: () => undefined, send: () => Promise.reject(new Error('nobody')), pause }
+  const ended = await forward(nowhere, { wait: NaN }).catch((error: unknown) => error)
+  jest.useRealTimers()
+  expect(ended).toMatchObject({ code: 'share.late', message: expect.stringContaining('15000 ms') })
+  expect(warned).toHaveBeenCalledWith(expect.stringContaining('NaN'), expect.anything())
+  warned.mockRestore()
+})
