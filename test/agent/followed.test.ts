@@ -66,7 +66,9 @@ test('the first host founds no second ring when its disk was lost, or was moved 
   renameSync(join(base, 'a'), join(base, 'kept'))
   const witness = readFileSync(join(base, 'kept/witness.json'))
   rmSync(join(base, 'kept/witness.json'))
-  await expect(start('a', first)).rejects.toMatchObject(refused)
+  // Whoever has this address for a seed calls also after the node is removed.
+  const ofSeeds = expect.stringMatching(/`seeds` or `join`.* another port/)
+  await expect(start('a', first)).rejects.toMatchObject({ ...refused, next: ofSeeds })
   await expect(start('a', { ...first, replace: 'a' })).rejects.toMatchObject({
     code: 'new.replace',
   })

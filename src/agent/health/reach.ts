@@ -146,7 +146,7 @@ export class Reach implements Acquaintance {
       keyed === 'this agent'
         ? [
             `it has a keyring, and the agent at ${seed} has none`,
-            'Start this agent without --keyring.',
+            'Start this agent without --keyring and --join, and with another --data-dir if its present one holds a keyring.',
           ]
         : [
             `it has no keyring, and the agent at ${seed} has one`,

@@ -29,6 +29,9 @@ const LISTENING: Millis = 1500
 /** Most folders beside the data directory that are looked at. */
 const FOLDERS = 1000
 
+const STILL_CALLED =
+  'Agents that have this address in their --seeds or --join call it also after that: start them without it, or give this agent another port'
+
 /**
  * @param shield undefined where the agent has no keys
  * @param warn is told of an old data directory that does not say whether its node had others beside it
@@ -53,7 +56,7 @@ export async function checkFounder(
   const isKnown = hostAndPort(bind)[1] !== 0
   const formers = (await formersBeside(configuration)).filter(isAt(cluster, address))
   const [member, called] = await Promise.all([
-    answering(formers),
+    answering(formers, address),
     isKnown ? caller(wires, new ClusterIdentity(cluster), shield) : undefined,
   ])
   // The last words of a member that was killed come from a port at which nobody listens.
@@ -73,7 +76,10 @@ export async function checkFounder(
     const paths = formers.map(({ path }) => shellWord(path)).join(', ')
     const away = paths && `, and move ${paths} out of its folder`
     const other = `If this is to be another cluster, first remove the node of this host from that one${away}`
-    throw again(`the agent at ${shown} shows`, advise(join, other).steps)
+    throw again(
+      `the agent at ${shown} shows`,
+      advise(join, other, ...(isThere ? [STILL_CALLED] : [])).steps,
+    )
   }
   if (former !== undefined) {
     const steps = backTo(former, configuration)
@@ -198,7 +204,10 @@ export async function memberBeside(
       !isGiven(configuration.origins, 'cluster') &&
       wasPlacedByKey(each))
   const own = await Promise.all(formers.map(isOwn))
-  return answering(formers.filter((_, i) => own[i]))
+  return answering(
+    formers.filter((_, i) => own[i]),
+    address,
+  )
 }
 
 /**
@@ -210,11 +219,14 @@ async function wasPlacedByKey({ witness: { ownKeys, address } }: Former): Promis
   return isHere(hostAndPort(address)[0]) && (await knockAt(address)) !== 'open'
 }
 
-async function answering(formers: readonly Former[]): Promise<Member | undefined> {
+/** @param own the address of this agent, which may have the port of a former member, and would answer for that */
+async function answering(formers: readonly Former[], own: Address): Promise<Member | undefined> {
   const others = formers.flatMap(({ witness }) =>
-    (witness.others ?? []).map((other) => {
-      return { address: other, cluster: witness.cluster, hasOwnKeys: witness.ownKeys === true }
-    }),
+    (witness.others ?? [])
+      .filter((other) => other !== own)
+      .map((other) => {
+        return { address: other, cluster: witness.cluster, hasOwnKeys: witness.ownKeys === true }
+      }),
   )
   const answers = await Promise.all(others.map((other) => knockAt(other.address)))
   return others.find((_, i) => answers[i] === 'open')

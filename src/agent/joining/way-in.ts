@@ -13,7 +13,7 @@ import { readWitness, WITNESS_FORMAT } from '../disk/witness.js'
 import { clusterIdOf } from '../../cluster/record/record.js'
 import { isCode, readJoinCode, type JoinCode } from '../keys/join-code.js'
 import { openKeyring, writeKeyring } from '../encryption/keyring-file.js'
-import { newKey, type Keyring } from '../keys/keyring.js'
+import { MOST_KEYS, newKey, type Keyring } from '../keys/keyring.js'
 import { errorCodes } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/open-api.js'
@@ -185,7 +185,7 @@ async function keepKeyOf(
     // Without a ring nothing shows whose key that is.
     if (own === null)
       warn(
-        `The keyring ${file} has a later key than the code, and stays as it is. If it is that of another cluster, delete it, and start this agent again.`,
+        `The keyring ${file} has a later key than the code, and stays as it is. If it is that of another cluster, ${withoutKeyring(configuration)}.`,
       )
     return
   }
@@ -215,7 +215,19 @@ async function keepKeyOf(
   }
   // Another key under the same id is that of another cluster, and so are the keys beside it.
   const others = same === undefined ? (held?.keys ?? []) : []
+  if (others.length >= MOST_KEYS)
+    throw new OperatorError(
+      'keyring.unwritable',
+      `The keyring ${file} has ${MOST_KEYS} keys, and so no room for that of the code.`,
+      'Delete the line of a key that no agent uses any more.',
+    )
   await writeKeyring(file, { keys: [key, ...others], mode: held?.mode })
+}
+
+/** Only a keyring in a data directory that this agent holds is surely of no use to others. */
+function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): string {
+  if (keyring !== ownKeyring(dataDir)) return 'give this agent another --keyring'
+  return ephemeral ? 'give this agent another --data-dir' : 'delete it, and start this agent again'
 }
 
 /** Reads a code, or the file that holds one. */

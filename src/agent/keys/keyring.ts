@@ -30,7 +30,7 @@ export interface Keyring {
 
 export const KEY_BYTES = 32
 /** Most keys of one keyring: a rotation needs two. */
-const MOST_KEYS = 16
+export const MOST_KEYS = 16
 
 /** @throws {TypeError} naming the line that is wrong */
 export function readKeyring(text: string): Keyring {

@@ -30,6 +30,9 @@ test.each(['old', 'new/away'])(
         memberBeside(configurationOf({ dataDir: join(base, 'new'), ...given }), address)
       expect(await beside({})).toMatchObject({ cluster: 'shop', address: other })
       expect(await beside({ cluster: 'blog' })).toBeUndefined()
+      // The agent that asks has the port of that member now, and answers there itself.
+      const successor = configurationOf({ dataDir: join(base, 'new') })
+      expect(await memberBeside(successor, other)).toBeUndefined()
     } finally {
       member.close()
       rmSync(base, { recursive: true })

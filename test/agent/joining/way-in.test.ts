@@ -216,6 +216,28 @@ test('the keys of a --keyring that a code replaces are kept beside it', async ()
   expect(readKeyring(readFileSync(kept, 'utf8')).keys).toEqual([key])
 })
 
+test('a code leaves a keyring as it is that has no room for its key', async () => {
+  const keyring = join(base, 'keys')
+  const text = Array.from({ length: 16 }, (_, i) => keyLine(newKey([i]))).join('\n')
+  writeFileSync(keyring, text, { mode: 0o600 })
+  const code = joinCodeText({ cluster: 'murmuration', seeds: [], key: newKey([16]) })
+  const refused = start({ ...own('a'), keyring, join: code })
+  await expect(refused).rejects.toMatchObject({ code: 'keyring.unwritable' })
+  expect(readFileSync(keyring, 'utf8')).toBe(text)
+})
+
+test('nobody is told to delete a keyring that may be that of another node', async () => {
+  const keyring = join(base, 'a/keyring')
+  mkdirSync(join(base, 'a'), { mode: 0o700 })
+  writeFileSync(keyring, keyLine(newKey([1])), { mode: 0o600 })
+  await start({ ...own('a'), ephemeral: true, join: otherCode() })
+  await start({ ...own('b'), ephemeral: true, keyring, join: otherCode() })
+  expect(warnings).toEqual([
+    expect.stringMatching(/a later key than the code.* another --data-dir\.$/),
+    expect.stringMatching(/a later key than the code.* another --keyring\.$/),
+  ])
+})
+
 test('a --new that is refused leaves no key in a directory that was there', async () => {
   mkdirSync(join(base, 'a'), { mode: 0o700 })
   const refused = start({ ...own('a'), new: true, replace: 'b' })
