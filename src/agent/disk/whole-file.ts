@@ -4,8 +4,12 @@ import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
 import { PRIVATE_FILE } from './private-files.js'
 
-export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
-  const fresh = `${path}.new`
+/** @param fresh where the content is written first: each of several writers needs a place of its own */
+export async function replaceFile(
+  path: string,
+  content: string | Uint8Array,
+  fresh = `${path}.new`,
+): Promise<void> {
   await writeSynced(fresh, content)
   await rename(fresh, path)
 }

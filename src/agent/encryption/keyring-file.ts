@@ -2,7 +2,8 @@
  * The file of the keys: read where only its owner can read it, and looked at again whenever it may
  * have changed. A file that cannot be read changes nothing: the former keys go on.
  */
-import { open } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
+import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
@@ -39,11 +40,14 @@ const HEAD =
 /** Replaces the whole file. @throws {OperatorError} keyring.unwritable */
 export async function writeKeyring(path: string, { keys, mode }: Keyring): Promise<void> {
   const lines = [...(mode === undefined ? [] : [`encryption ${mode}`]), ...keys.map(keyLine)]
+  // Agents that keep nothing lock no directory, so several may write one keyring at once.
+  const fresh = `${path}.${randomUUID()}.new`
   try {
-    await replaceFile(path, `${HEAD}${lines.join('\n')}\n`)
+    await replaceFile(path, `${HEAD}${lines.join('\n')}\n`, fresh)
     // Others forget the former key once this agent says that it has the new one. Not every folder can be synced.
     await syncFolder(dirname(path)).catch(() => undefined)
   } catch (error) {
+    await rm(fresh, { force: true }).catch(() => undefined)
     throw new OperatorError(
       'keyring.unwritable',
       `The keyring ${path} cannot be written (${errorText(error)}).`,

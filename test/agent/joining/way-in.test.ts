@@ -207,6 +207,13 @@ test('an agent that keeps nothing writes no key into the data directory of a nod
   await start({ ...guest, dataDir: join(base, 'b'), join: otherCode() })
 })
 
+test('copies that keep nothing start at once with one code and one directory', async () => {
+  const copy = { ...own('a'), ephemeral: true, join: otherCode() }
+  const started = await Promise.allSettled([start(copy), start(copy), start(copy)])
+  expect(started.filter(({ status }) => status === 'rejected')).toEqual([])
+  expect(readdirSync(join(base, 'a'))).toEqual(['keyring'])
+})
+
 test('the keys of a --keyring that a code replaces are kept beside it', async () => {
   const [keyring, key] = [join(base, 'keys'), newKey([])]
   writeFileSync(keyring, keyLine(key), { mode: 0o600 })
