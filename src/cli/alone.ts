@@ -30,7 +30,8 @@ const OURS = /^(\d+ \S+( \S+)?)?$/
  * its name is not ours to remove, the work is done all the same: to add to the file itself a user needs no right to its folder.
  */
 export async function alone<T>(path: string, work: () => Promise<T>): Promise<T> {
-  const lock = `${path}.lock`
+  // Not PATH.lock: scripts give that name to flock(1), whose file would be waited for, and then removed.
+  const lock = `${path}.murmur-lock`
   const isHeld = await take(lock)
   const sign = (): void => void utimes(lock, new Date(), new Date()).catch(() => undefined)
   const signs = isHeld ? setInterval(sign, SIGN_MS) : undefined

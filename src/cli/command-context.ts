@@ -8,12 +8,19 @@ import { CommandFailure } from './failure.js'
 
 export interface Output {
   write(text: string): void
+  /** The output below this one, where this one adds --api to advised commands: see `exactly`. */
+  readonly exact?: Output
   /** Whether this is a terminal. Only there text is coloured and repainted. */
   readonly terminal: boolean
   readonly columns: number
   readonly rows: number
   /** Calls back when the terminal changed its size, until the returned function is called. */
   onResize(then: () => void): () => void
+}
+
+/** An output that changes nothing: for the values of users, and for lines that are fitted to a terminal already. */
+export function exactly(output: Output): Output {
+  return output.exact ?? output
 }
 
 export interface CommandContext {

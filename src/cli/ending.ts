@@ -1,26 +1,20 @@
 /** How one call of the command ends: with an exit code, and one sentence on stderr where it failed. */
 import { CommanderError } from 'commander'
 import { OperatorError } from '../agent/failure.js'
-import { typedHere } from './client/typed-here.js'
 import { AgentAbsent, CommandFailure, FAILED, WRONG_USE } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
-/**
- * Runs a call to its end, and prints why it failed. Errors that are bugs are thrown on.
- *
- * @param api the agent that the call named, if it did
- */
+/** Runs a call to its end, and prints why it failed. Errors that are bugs are thrown on. */
 export async function exitCodeOf(
   call: () => Promise<unknown>,
   context: CommandContext,
-  api?: string,
 ): Promise<number> {
   try {
     await call()
     return 0
   } catch (thrown) {
-    const { sentence, exitCode, elsewhere } = failureOf(await withRestart(thrown, context))
-    if (sentence !== '') context.err.write(`murmur: ${typedHere(sentence, api, elsewhere)}\n`)
+    const { sentence, exitCode } = failureOf(await withRestart(thrown, context))
+    if (sentence !== '') context.err.write(`murmur: ${sentence}\n`)
     return exitCode
   }
 }
@@ -41,15 +35,12 @@ async function withRestart(thrown: unknown, context: CommandContext): Promise<un
 interface Failure {
   readonly sentence: string
   readonly exitCode: number
-  readonly elsewhere?: readonly string[]
 }
 
 /** @throws what no command throws on purpose: a bug */
 function failureOf(thrown: unknown): Failure {
-  if (thrown instanceof CommandFailure) {
-    const { message: sentence, exitCode, elsewhere } = thrown
-    return { sentence, exitCode, elsewhere }
-  }
+  if (thrown instanceof CommandFailure)
+    return { sentence: thrown.message, exitCode: thrown.exitCode }
   if (thrown instanceof OperatorError) {
     return { sentence: `${thrown.message} ${thrown.next}`.trim(), exitCode: FAILED }
   }

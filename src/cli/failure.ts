@@ -11,14 +11,11 @@ export class CommandFailure extends Error {
   readonly exitCode: number
   /** The code with which an agent refused the request, such as `kv.no-keyspace`; '' where none did. */
   readonly code: string
-  /** The parts of its message with commands for other hosts, to which --api is not added: at most one for each step of an answer. */
-  readonly elsewhere: readonly string[]
 
-  constructor(sentence: string, exitCode = FAILED, code = '', elsewhere: readonly string[] = []) {
+  constructor(sentence: string, exitCode = FAILED, code = '') {
     super(sentence)
     this.exitCode = exitCode
     this.code = code
-    this.elsewhere = elsewhere
   }
 }
 

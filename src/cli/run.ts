@@ -1,26 +1,23 @@
 /** One call of the command, from arguments to exit code. */
 import { exitCodeOf } from './ending.js'
-import { apiIn } from './client/typed-here.js'
+import { advising } from './client/typed-here.js'
 import { buildProgram } from './program.js'
 import { ownContext } from './command-context.js'
 
 /** @param args what follows the program's name @returns the exit code */
-export function run(args: readonly string[], context = ownContext()): Promise<number> {
-  return exitCodeOf(
-    async () => {
-      const program = buildProgram(context)
-      const completing = args[0] === 'complete' || args[0] === 'completion'
-      if (completing || args.slice(0, 2).includes('simulate')) {
-        const { addSimulations } = await import('../../simulations/laboratory/commands.js')
-        addSimulations(program, context)
-      }
-      if (completing) {
-        const { addCompletion } = await import('./completion.js')
-        await addCompletion(program, context, args.slice(args.indexOf('--') + 1))
-      }
-      await program.parseAsync(args, { from: 'user' })
-    },
-    context,
-    apiIn(args),
-  )
+export function run(args: readonly string[], given = ownContext()): Promise<number> {
+  const context = advising(given, args)
+  return exitCodeOf(async () => {
+    const program = buildProgram(context)
+    const completing = args[0] === 'complete' || args[0] === 'completion'
+    if (completing || args.slice(0, 2).includes('simulate')) {
+      const { addSimulations } = await import('../../simulations/laboratory/commands.js')
+      addSimulations(program, context)
+    }
+    if (completing) {
+      const { addCompletion } = await import('./completion.js')
+      await addCompletion(program, context, args.slice(args.indexOf('--') + 1))
+    }
+    await program.parseAsync(args, { from: 'user' })
+  }, context)
 }

@@ -63,7 +63,7 @@ export async function writeWhole(path: string, content: string | Uint8Array): Pr
     await writeFile(fresh, content, { mode: held?.mode })
     await rename(fresh, path)
   } catch (error) {
-    await rm(fresh, { force: true })
+    await rm(fresh, { force: true }).catch(() => undefined)
     if (errorCodes(error).some((code) => FULL.includes(code))) throw error
     // The user may have a right to the file, and none to its folder.
     await writeFile(path, content)

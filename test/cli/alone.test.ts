@@ -48,9 +48,9 @@ test.each([
   ['whose number another process has since', () => `${process.ppid} ${hostname()} former`, 61_000],
   ['of another host, from long ago', () => '1 elsewhere', 61_000],
 ])('a lock file %s holds nobody up', async (_, text, age) => {
-  writeFileSync(`${file}.lock`, text())
+  writeFileSync(`${file}.murmur-lock`, text())
   const then = new Date(Date.now() - age)
-  utimesSync(`${file}.lock`, then, then)
+  utimesSync(`${file}.murmur-lock`, then, then)
   await Promise.all(Array.from({ length: 5 }, () => alone(file, addOne)))
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['5', ['file']])
 })
@@ -59,10 +59,19 @@ test.each<[string, (path: string) => void]>([
   ['a file of another program', (path) => writeFileSync(path, '# of a package manager\n')],
   ['a folder', (path) => mkdirSync(path)],
 ])('%s that has the name of the lock stays, and holds nobody up', async (_, make) => {
-  make(`${file}.lock`)
-  utimesSync(`${file}.lock`, 0, 0)
+  make(`${file}.murmur-lock`)
+  utimesSync(`${file}.murmur-lock`, 0, 0)
   await alone(file, addOne)
-  expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['1', ['file', 'file.lock']])
+  expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual([
+    '1',
+    ['file', 'file.murmur-lock'],
+  ])
+})
+
+test('the file that a script has given to flock stays, and holds nobody up', async () => {
+  writeFileSync(`${file}.lock`, '')
+  await alone(file, addOne)
+  expect(readdirSync(dir)).toEqual(['file', 'file.lock'])
 })
 
 test('keys that are made at once make one valid keyring', async () => {

@@ -21,17 +21,23 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /** Makes a keyring. @returns an agent that has it */
-async function agentWith(keyring: string, ownKeys?: boolean) {
+async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true) {
   expect(await run(['key', 'new', keyring], new FakeWorld())).toBe(0)
   const text = `require ${keyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
     ...{ hostId: id('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
     ...{ ring: null, self: true },
-    facts: [{ key: 'encryption', version: 1, size: text.length, text }],
+    facts: [
+      { key: 'encryption', version: 1, size: text.length, text },
+      { key: 'keeps', version: 2, size: 2, text: 'kv' },
+    ],
   }
   const answers: Readonly<Record<string, unknown>> = {
-    '/v1/info': { ...agentInfo({ keyring }), ownKeys },
+    '/v1/info': {
+      ...agentInfo({ keyring: hasKeys ? keyring : null, address: member.address }),
+      ownKeys,
+    },
     '/v1/gossip': { members: [member] },
     '/v1/status': clusterStatus([nodeStatus(1)]),
   }
@@ -48,6 +54,17 @@ test.each([
     expect(await run(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
     expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
     expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
+  })
+})
+
+test.each([
+  [true, /murmur agent --join \S+ --kv\n/],
+  [false, '`murmur agent --seeds 10.0.0.1:7946 --bind 0.0.0.0:7946 --cluster demo --kv`'],
+])('the line for further hosts has all that they need (keys: %s)', async (hasKeys, line) => {
+  await withServer(await agentWith(join(folder, `line-${hasKeys}`), true, hasKeys), async (api) => {
+    const world = new FakeWorld()
+    await run(['cluster', 'code', '--api', api], world)
+    expect(world.out.text + world.err.text).toMatch(line)
   })
 })
 

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { alone } from '../../src/cli/alone.js'
 import { addAgent, agentOf, agentsFor, killAgent } from '../../src/cli/local/cluster.js'
-import { listed, startCluster } from '../../src/cli/local/cluster.js'
+import { apiOf, listed, startCluster } from '../../src/cli/local/cluster.js'
 import { freeBase, highestBase, isFree, portsOf, takenPorts } from '../../src/cli/local/ports.js'
 import {
   agentArguments,
@@ -45,8 +45,8 @@ afterEach(() => {
 })
 
 /** A process that passes for the agent n1. @returns its id */
-function played(): number | null {
-  const args = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', placesOf(dir, 'n1').data]
+function played(at = dir): number | null {
+  const args = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', placesOf(at, 'n1').data]
   const child = spawn(process.execPath, args, { stdio: 'ignore' })
   children.push(child)
   return child.pid ?? null
@@ -78,6 +78,11 @@ describe('the state file', () => {
     writeState(dir, state)
     expect(readState(dir)).toEqual(state)
     expect(readdirSync(dir)).toEqual(['cluster.json'])
+  })
+
+  test('whose folder is a file is refused in a sentence', () => {
+    writeFileSync(join(dir, 'plain'), '')
+    expect(() => writeState(join(dir, 'plain'), stateWith())).toThrow('give another --dir')
   })
 
   test('is not there, or cannot be understood', () => {
@@ -433,3 +438,12 @@ test('a cluster forms without a node that has ended for being replaced, but not 
       expect(said).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
     },
   ))
+
+test('advice names the agent wherever a command without --api may ask another cluster', () => {
+  const usual = join(dir, '.murmur')
+  writeState(usual, stateWith(agent(1, played(usual))))
+  expect(apiOf(usual, dir, {})).toBeUndefined()
+  expect(apiOf(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
+  // The cluster in the usual folder of that place would come before the usual port.
+  expect(apiOf(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
+})

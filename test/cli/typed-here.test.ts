@@ -1,8 +1,9 @@
 /** Commands that an agent advises ask the agent that the reader has asked, whatever the usual one is. */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { apiIn, elsewhereIn, typedHere } from '../../src/cli/client/typed-here.js'
+import { apiIn, typedHere } from '../../src/cli/client/typed-here.js'
 import { advise, sayAll, toldStep } from '../../src/base/advice.js'
+import { targetOf } from '../../src/cli/local/target.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { run } from '../../src/cli/run.js'
 import { until } from '../until.js'
@@ -31,18 +32,21 @@ test.each(commandsOf(buildProgram(new FakeWorld())))(
   },
 )
 
-test('what is typed elsewhere stays as it is, whatever its words are', () => {
+test('what is typed elsewhere stays as it is', () => {
   const { steps } = advise(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
     { do: 'run', argv: ['murmur', 'doctor'], on: 'n3' },
     { do: 'restart', node: 'n3' },
+    { do: 'reconnect', nodes: ['n3'] },
+    'Restart it once `murmur drain --check` on its host says that it may stop',
     'See `murmur moves`',
   )
-  const told = steps.map(toldStep)
-  const text = typedHere(sayAll(steps), 'n1', elsewhereIn({ findings: [{ steps: told }] }))
+  const text = typedHere(sayAll(steps), 'n1')
   expect(text.match(/`[^`]*`/g)).toEqual([
     '`murmur remove n3 --api n1`',
     '`murmur doctor`',
+    '`murmur drain --check`',
+    '`murmur info`',
     '`murmur drain --check`',
     '`murmur moves --api n1`',
   ])
@@ -67,6 +71,13 @@ test('the agent is found in the call', () => {
   expect(apiIn(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
 })
 
+test('an empty --api is as none, so MURMUR_API counts', () => {
+  const world = new FakeWorld()
+  world.env = { MURMUR_API: '10.0.0.1:7980' }
+  expect(targetOf('', world)).toBe('http://10.0.0.1:7980')
+  expect(typedHere('See `murmur moves`.', '')).toBe('See `murmur moves`.')
+})
+
 describe('what a command prints', () => {
   const advice = advise(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
@@ -74,11 +85,24 @@ describe('what a command prints', () => {
   )
   const told = { next: advice.next, steps: advice.steps.map(toldStep) }
   const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...told }
+  const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
+  const row = {
+    found: true,
+    value: advice.next,
+    level: 'QUORUM',
+    encoding: 'utf8',
+    stamp: null,
+    keyspace: 'shop',
+    key: 'a',
+    seen: '1',
+  }
   const answers: Readonly<Record<string, unknown>> = {
     '/v1/status': { ...clusterStatus([nodeStatus(1)]), ...told },
     '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
     '/v1/locks': { locks: [], next: null },
+    '/v1/services?name=web': { services: [] },
+    '/v1/kv/shop/a?level=QUORUM': row,
     '/v1/repair': { told: ['n1'], silent: [] },
   }
 
@@ -88,7 +112,8 @@ describe('what a command prints', () => {
     Object.assign(world.out, { terminal: columns > 0, columns })
     await withServer(
       ({ url = '' }, response) => {
-        if (url === '/v1/events') return void response.writeHead(200).write('id: 1-0\n\n')
+        const said = words.startsWith('events') ? `data: ${JSON.stringify(event)}\n` : ''
+        if (url === '/v1/events') return void response.writeHead(200).write(`id: 1-1\n${said}\n`)
         if (url !== '/v1/changes')
           return json(response, answers[url], url === '/v1/repair' ? 202 : 200)
         if (!words.endsWith('--dry-run')) return json(response, { accepted: true, ...told }, 202)
@@ -111,6 +136,10 @@ describe('what a command prints', () => {
     ['top', 0, both],
     ['top', 80, both],
     ['status --watch', 80, both],
+    ['events', 0, both],
+    ['services web', 0, ['`murmur services --api API`']],
+    ['events --json', 0, ['`murmur remove n3`', '`murmur info`']],
+    ['kv get shop a', 0, ['`murmur remove n3`', '`murmur info`']],
     ['repair now', 0, ['`murmur repair status --api API`']],
     ['rebalance --dry-run', 0, both],
     ['rebalance', 0, ['`murmur moves --api API`', ...both]],

@@ -106,6 +106,15 @@ describe.each(shells)('written by %s', (_, written) => {
   })
 })
 
+test.each([
+  ['snapshot save plain/x --api 127.0.0.1:2', 'No agent answers'],
+  ['key new FOLDER', 'is a folder. Name a file.'],
+])('murmur %s says in a sentence why it cannot', async (call, said) => {
+  writeFileSync(file('plain'), '')
+  const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
+  expect([await run(words, world), world.err.text]).toEqual([1, expect.stringContaining(said)])
+})
+
 test('a tokens file that is no UTF-8 is named, with what to do', async () => {
   writeFileSync(file('latin'), Buffer.from('zoë read\n', 'latin1'))
   for (const words of ['list', 'new'])

@@ -62,7 +62,14 @@ async function contentOf(path: string): Promise<Buffer> {
     throw unreadable(path, error)
   })
   try {
-    const { mode, uid } = await file.stat()
+    const found = await file.stat()
+    if (found.isDirectory())
+      throw new OperatorError(
+        'keyring.unreadable',
+        `The keyring ${path} is a folder.`,
+        'Name a file.',
+      )
+    const { mode, uid } = found
     const others = uid === 0 && process.getuid?.() !== 0 ? OTHERS_THAN_GROUP : OTHERS
     // Windows knows no such bits: there the folder keeps others out.
     if (process.platform !== 'win32' && (mode & others) !== 0)

@@ -63,14 +63,14 @@ export function readJoinCode(text: string): JoinCode | undefined {
   return from.failed || id === 0 ? undefined : { cluster, seeds, key: keyOf(id, key), ring }
 }
 
-/** The line for further hosts, for whoever may see the key. */
-export function inviting(code: string): string[] {
+/** The line for further hosts, for whoever may see the key. @param flags without which the ring refuses them, such as --kv */
+export function inviting(code: string, flags: readonly string[] = []): string[] {
   const { cluster = '', seeds: [seed = ''] = [] } = readJoinCode(code) ?? {}
   const isNear = isLoopback(splitAddress(seed)?.host ?? '')
   return [
     `On every further host of the cluster ${cluster}:`,
     '',
-    `  murmur agent --join ${code}`,
+    `  murmur agent --join ${[code, ...flags].join(' ')}`,
     '',
     'Whoever has this line is a full member: guard it like a password.',
     ...(isNear ? [`Only this host reaches ${seed}: for others, start its agent with --bind.`] : []),

@@ -109,7 +109,7 @@ function logFor(
 /** Shows the join code on the terminal alone: it holds the key of the cluster, and a log is read by others. */
 async function invite(
   agent: Agent,
-  { logFormat }: Pick<Configuration, 'logFormat'>,
+  { logFormat, kv, ownData }: Pick<Configuration, 'logFormat' | 'kv' | 'ownData'>,
   { stdout }: Host,
   log: Log,
 ): Promise<void> {
@@ -118,7 +118,11 @@ async function invite(
     log.say('info', 'On this host `murmur cluster code` shows how further hosts join.')
     return
   }
-  const lines = await agent.joinCode().then(inviting, () => [])
+  const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--own-data'] : [])]
+  const lines = await agent.joinCode().then(
+    (code) => inviting(code, flags),
+    () => [],
+  )
   stdout.write(`\n${lines.join('\n')}\n\n`)
 }
 

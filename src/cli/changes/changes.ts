@@ -7,7 +7,6 @@ import type { QueryOptions } from '../asking.js'
 import { ask, asked, checked, shortUrl } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped } from '../client/follow.js'
-import { elsewhereIn, typedHere } from '../client/typed-here.js'
 import { isOwn } from '../../cluster/cluster-settings.js'
 import { configLines, describeLines, doctorLines, movesLines } from '../layout/changes.js'
 import { outlookLines, watchLine } from '../layout/changes.js'
@@ -16,7 +15,7 @@ import { accepted, type ConfigAnswer } from '../../client/change-answers.js'
 import { itemOf, questionFor } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import { settled, type SettledRing } from './ring-wait.js'
-import type { CommandContext } from '../command-context.js'
+import { exactly, type CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 import { printAnswer } from '../queries/print-answer.js'
 
@@ -74,13 +73,12 @@ export async function changeRing(
   const wish = dry ? { ...change, dry } : change
   const { body, answer } = await asked(url, 'POST /v1/changes', { body: wish })
   const { next, ids, waitsFor } = dry ? {} : allShown(checked(body, accepted, url, '/v1/changes'))
-  const say = (text: string): string => typedHere(text, options.api, elsewhereIn(allShown(body)))
-  const besides = next === undefined ? '' : `\n${say(next)}`
+  const besides = next === undefined ? '' : `\n${next}`
   if (changes !== undefined) {
     changes.add(change, ids)
     // What helps it to begin is of no use in the end.
     const first = waitsFor !== undefined && next !== undefined
-    if (first) context.err.write(`It waits: ${waitsFor}. ${say(next)}\n`)
+    if (first) context.err.write(`It waits: ${waitsFor}. ${next}\n`)
     const done = doneText(await settled(url, changes, context), options)
     print(options.json || first ? done : `${done}${besides}`, context)
     return
@@ -92,13 +90,13 @@ export async function changeRing(
   if (!dry) {
     const when =
       waitsFor === undefined ? 'it is done as soon as a majority agrees' : `it waits: ${waitsFor}`
-    print(say(`Accepted; ${when}: \`murmur moves\`.`) + besides, context)
+    print(`Accepted; ${when}: \`murmur moves\`.${besides}`, context)
     return
   }
   const seen = allShown(answer)
   if (seen.verdict === 'refused')
     throw new CommandFailure(`It would be refused: ${sentence(seen.why)} ${seen.next ?? ''}`.trim())
-  print(say(outlookLines(seen).join('\n')), context)
+  print(outlookLines(seen).join('\n'), context)
 }
 
 /** What `--wait` prints in the end. */
@@ -165,7 +163,7 @@ export async function config(
   const text = options.json
     ? JSON.stringify(name === undefined ? answer : settings[0], null, 2)
     : configLines(allShown({ ...answer, settings })).join('\n')
-  print(text, context)
+  exactly(context.out).write(`${text}\n`)
 }
 
 export async function keyspaces(options: QueryOptions, context: CommandContext): Promise<void> {

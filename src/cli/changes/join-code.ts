@@ -9,8 +9,9 @@ import { OperatorError } from '../../agent/failure.js'
 import { ownSettings } from '../../agent/configuration/settings.js'
 import { shellWord } from '../../base/shell-word.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
+import { DATA_FACT } from '../../cluster/changes/copy-fact.js'
+import { DATA_FLAGS, unkeyed } from '../../cluster/reports/start-flags.js'
 import { ask } from '../client/api.js'
-import { typedHere } from '../client/typed-here.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { addKey } from '../key/keyring-work.js'
@@ -27,7 +28,7 @@ export interface CodeOptions extends QueryOptions {
 
 /** `typedHere` takes `murmur cluster code` for a command on another host; here it asks the same agent. */
 function exchanging(api: string | undefined): string {
-  const flag = api === undefined ? '' : ` --api ${shellWord(api)}`
+  const flag = api ? ` --api ${shellWord(api)}` : ''
   return `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status${flag}\`
 shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code${flag}\` shows the new code.`
 }
@@ -37,12 +38,12 @@ data directories. Give the file to all agents, and take the steps that \`murmur 
 
 /** Prints a join code, or with --exchange gives the cluster a new key. */
 export async function showCode(options: CodeOptions, context: CommandContext): Promise<void> {
-  const { code, ownKeys } =
+  const { code, ownKeys, flags } =
     options.first === undefined
       ? await codeOfCluster(options, context)
-      : { code: codeOfNewCluster(options), ownKeys: true }
+      : { code: codeOfNewCluster(options), ownKeys: true, flags: [] }
   const isByHand = options.exchange === true && !ownKeys
-  if (isByHand) context.err.write(`${typedHere(BY_HAND, options.api)}\n`)
+  if (isByHand) context.err.write(`${BY_HAND}\n`)
   // The code of the key that is replaced is none to give away.
   const text = options.exchange ? null : joinCodeText(code)
   const { cluster, seeds } = code
@@ -50,14 +51,18 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
   else if (text === null) context.out.write(isByHand ? '' : `${exchanging(options.api)}\n`)
   else if (options.quiet) context.out.write(`${text}\n`)
-  else context.out.write(`${inviting(text).join('\n')}\n`)
+  else context.out.write(`${inviting(text, flags).join('\n')}\n`)
+}
+
+interface Invitation {
+  readonly code: JoinCode
+  readonly ownKeys: boolean
+  /** Of a further agent beside the code: the ring refuses one that does not keep rows as its members do. */
+  readonly flags: readonly string[]
 }
 
 /** The code of the cluster that is asked. With --exchange that cluster gets a new key, which ends the code. */
-async function codeOfCluster(
-  options: CodeOptions,
-  context: CommandContext,
-): Promise<{ readonly code: JoinCode; readonly ownKeys: boolean }> {
+async function codeOfCluster(options: CodeOptions, context: CommandContext): Promise<Invitation> {
   const url = targetOf(options.api, context)
   const {
     name,
@@ -67,22 +72,26 @@ async function codeOfCluster(
     keyring,
     ownKeys = true,
   } = await ask(url, 'GET /v1/info', {})
-  if (keyring === null)
+  const { members } = await ask(url, 'GET /v1/gossip', {})
+  const own = members.find((member) => member.hostId === hostId)
+  const fact = (wanted: string): string => own?.facts.find(({ key }) => key === wanted)?.text ?? ''
+  const flags = [DATA_FLAGS[fact(DATA_FACT)] ?? []].flat()
+  if (keyring === null) {
+    const words = ['--seeds', address, ...unkeyed(cluster, [address]), ...flags].map(shellWord)
     throw new CommandFailure(
       `The cluster ${cluster} has no keys, so there is no code: further hosts join with ` +
-        `murmur agent --seeds ${address}. docs/security.md gives it keys.`,
+        `\`murmur agent ${words.join(' ')}\`. docs/security.md gives it keys.`,
     )
-  const { members } = await ask(url, 'GET /v1/gossip', {})
+  }
   const { clusterId } = await ask(url, 'GET /v1/status', {})
-  const own = members.find((member) => member.hostId === hostId)
-  const said = readEncryption(own?.facts.find(({ key }) => key === ENCRYPTION_FACT)?.text)
+  const said = readEncryption(fact(ENCRYPTION_FACT))
   const key = await sealingKey(keyring, name)
   if (said.keys[0] !== keyLabel(key)) throw elsewhere(keyring, name)
   if (options.exchange) await addKey(keyring, true)
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
   const seeds = [address, ...others.map((member) => member.address)]
   const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
-  return { code, ownKeys }
+  return { code, ownKeys, flags }
 }
 
 /** The key with which the agent `name` seals: the first one of its keyring. */

@@ -5,6 +5,7 @@
 import { listed } from '../../base/listed.js'
 import { sentence } from '../../base/sentence.js'
 import { errorText } from '../../base/thrown.js'
+import { shellWord } from '../../base/shell-word.js'
 import { shown } from '../../base/shown.js'
 import { readFile } from 'node:fs/promises'
 import { openStopped, type StoppedNode } from '../../agent/disk/recovering.js'
@@ -58,7 +59,8 @@ type Say = (lines: readonly string[]) => void
 
 async function makeRecord(node: StoppedNode, options: RecoverOptions, say: Say): Promise<void> {
   const { record } = node
-  const survivors = (options.survivors ?? '').split(',').map((called) => idOf(record, called))
+  const named = (options.survivors ?? '').split(',')
+  const survivors = [...new Set(named.map((called) => idOf(record, called)))]
   if (!survivors.includes(node.hostId)) {
     const name = nameIn(record.record, node.hostId)
     throw wrongUse(`${options.dataDir} is that of ${name}, which is none of the survivors: add it.`)
@@ -88,7 +90,7 @@ async function makeRecord(node: StoppedNode, options: RecoverOptions, say: Say):
       `${idText(made.sealed)}.`,
     survivors.length === 1
       ? 'Next: start its agent.'
-      : `Next: copy ${out} to each other survivor, and run there murmur cluster recover --data-dir DIR --use ${out}. Then start them all.`,
+      : `Next: copy ${out} to each other survivor, and run there murmur cluster recover --data-dir DIR --use ${shellWord(out)}. Then start them all.`,
     'Keep the data directories of all nodes, also of those given up, until you have checked your rows.',
   ])
 }

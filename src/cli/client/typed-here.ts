@@ -1,31 +1,21 @@
 /**
- * Commands that an agent advises, as they are typed here. Whoever named the agent to ask by --api would otherwise type
- * them at another one, perhaps of another cluster.
+ * Commands that are advised, as they are typed here. Whoever named the agent to ask by --api would otherwise type
+ * them at another one, perhaps of another cluster. The outputs of a call see to that, so that no message has to.
  */
 import { shellWord } from '../../base/shell-word.js'
+import type { CommandContext, Output } from '../command-context.js'
 
 /** Commands that ask no agent, or are typed where their files are. */
 const APART =
   /^(agent|local|plan|contract|access|simulate|replay|version|token|completion|settings|cluster (code|recover)|key (new|check)|snapshot (list|status))\b/
 /** Commands that ask an agent already, or only print a text, or run another program. */
 const NAMED = /^-|(^| )(help|--(api|help|version|))( |$)/
-const COMMAND = /`murmur ([^`]+)`/g
+/** Not one for the agent of another host: advice says so right behind it, as "on its host" or "on the host of n3". */
+const COMMAND = /`murmur ([^`\n]+)`(?! on \w+ host\b)/g
 
-/**
- * @param api as it was given to this command, if it was
- * @param elsewhere sentences that stay as they are: see `elsewhereIn`
- */
-export function typedHere(
-  text: string,
-  api: string | undefined,
-  [kept, ...others]: readonly string[] = [],
-): string {
-  if (api === undefined) return text
-  if (kept !== undefined)
-    return text
-      .split(kept)
-      .map((part) => typedHere(part, api, others))
-      .join(kept)
+/** @param api as it was given to this command, if it was */
+export function typedHere(text: string, api: string | undefined): string {
+  if (!api) return text
   return text.replace(COMMAND, (whole, command: string) =>
     APART.test(command) || NAMED.test(command)
       ? whole
@@ -33,31 +23,31 @@ export function typedHere(
   )
 }
 
-/** The same for lines that are made of an answer, before they are wrapped or cut. */
-export function allTypedHere(
-  lines: readonly string[],
-  api: string | undefined,
-  answer: unknown,
-): string[] {
-  const elsewhere = api === undefined ? [] : elsewhereIn(answer)
-  return lines.map((line) => typedHere(line, api, elsewhere))
+/** The context of a call, whose outputs add its --api to every command that is advised. JSON stays as it is. */
+export function advising(context: CommandContext, args: readonly string[]): CommandContext {
+  const api = apiIn(args)
+  if (!api) return context
+  const out = ownWords(args).includes('--json') ? context.out : advisingOutput(context.out, api)
+  return withOwn(context, { out, err: advisingOutput(context.err, api) })
 }
 
-/** Steps whose commands may be typed here: the others name commands for the hosts of other nodes. */
-const HERE: ReadonlySet<unknown> = new Set(['run', 'mend', 'wait'])
+function advisingOutput(exact: Output, api: string): Output {
+  return withOwn(exact, { exact, write: (text) => exact.write(typedHere(text, api)) })
+}
 
-/** The sentences of all steps in an answer that are taken on other hosts. */
-export function elsewhereIn(answer: unknown): readonly string[] {
-  if (typeof answer !== 'object' || answer === null) return []
-  const fields = new Map<string, unknown>(Object.entries(answer))
-  const says = fields.get('says')
-  if (typeof says !== 'string') return [...fields.values()].flatMap(elsewhereIn)
-  return HERE.has(fields.get('do')) && !fields.has('on') ? [] : [says]
+/** Not by spreading, which would call the getters once and for all. */
+function withOwn<T extends object>(whole: T, own: Partial<T>): T {
+  return new Proxy(whole, { get: (_, key) => Reflect.get(key in own ? own : whole, key) })
 }
 
 /** The value of --api in a call; of several the last one counts. */
 export function apiIn(args: readonly string[]): string | undefined {
-  const own = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined)
+  const own = ownWords(args)
   const at = own.findLastIndex((word) => /^--api(=|$)/.test(word))
   return own[at] === '--api' ? own[at + 1] : own[at]?.slice('--api='.length)
+}
+
+/** What follows `--` belongs to another program. */
+function ownWords(args: readonly string[]): readonly string[] {
+  return args.slice(0, args.includes('--') ? args.indexOf('--') : undefined)
 }

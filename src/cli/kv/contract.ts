@@ -52,7 +52,11 @@ export async function tryEngine(
   { json = false, keyBytes }: ContractOptions,
   context: CommandContext,
 ): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'murmur-contract-'))
+  const directory = await mkdtemp(join(tmpdir(), 'murmur-contract-')).catch((error: unknown) => {
+    throw wrongUse(
+      `No folder can be made for the trial (${errorText(error)}): name another place in TMPDIR.`,
+    )
+  })
   const stop = new AbortController()
   const forget = context.onStop(() => stop.abort())
   try {

@@ -4,7 +4,7 @@
  * what.
  */
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
-import { allTypedHere } from '../client/typed-here.js'
+import { typedHere } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { plain } from '../command-context.js'
 import { natural } from '../../base/natural.js'
@@ -52,7 +52,7 @@ export function statusLines(status: ClusterStatus, look: StatusLook = {}): strin
 /** What to do about nodes that are down, and the state of the whole. */
 export function lastLines(status: ClusterStatus, { colours = plain, api }: StatusLook): string[] {
   const lines = [...(status.next ? [status.next] : []), summaryLine(status, colours)]
-  return allTypedHere(lines, api, status)
+  return lines.map((line) => typedHere(line, api))
 }
 
 /**

@@ -5,7 +5,7 @@
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
 import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import type { HeldLockAnswer } from '../../client/lock-answers.js'
-import { allTypedHere } from '../client/typed-here.js'
+import { typedHere } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { clip, wrap } from '../terminal/clip.js'
 import { headlineOf, neededText, reserveText } from './headline.js'
@@ -45,7 +45,7 @@ export function topLines(look: TopLook, columns: number, rows: number, colours: 
   const up = seen.status.nodes.filter(({ liveness }) => liveness === 'up').length
   const size = present(seen.status).length
   const says = outdated(seen, colours) ?? stateLines(answers, { up, size }, colours)
-  const state = allTypedHere(says, look.api, answers.doctor).flatMap((line) => wrap(line, columns))
+  const state = says.flatMap((line) => wrap(typedHere(line, look.api), columns))
   const head = [...state.slice(0, Math.ceil(rows / 3)), summary(look, colours), '']
   const isLive = rows !== Infinity
   const foot = isLive ? ['', keysLine(look, colours)] : []

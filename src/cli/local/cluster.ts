@@ -51,11 +51,10 @@ export function runningAgents(dir: string): LocalAgent[] {
   return (readState(dir)?.agents ?? []).filter((agent) => isRunning(agent, dir))
 }
 
-/** The --api that other commands need to find a local cluster: none in the usual folder or at the usual port. */
-export function apiOf(dir: string, cwd = process.cwd()): string | undefined {
-  const [first] = runningAgents(dir)
-  const isFound = dirFlag(dir, cwd) === '' || first?.bind === loopback(DEFAULT_BASE_PORT)
-  return isFound ? undefined : first?.api
+/** The --api that other commands need to find a local cluster: none in the usual folder, unless MURMUR_API leads elsewhere. */
+export function apiOf(dir: string, cwd = process.cwd(), env = process.env): string | undefined {
+  const isFound = dirFlag(dir, cwd) === '' && !env['MURMUR_API']
+  return isFound ? undefined : runningAgents(dir)[0]?.api
 }
 
 /** The same as the end of a command. */

@@ -2,7 +2,7 @@
  * What commands remember of a local cluster, in DIR/cluster.json: its agents, and the process that was
  * started last for each. `process.ts` finds out whether that process still runs.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
@@ -63,7 +63,7 @@ export function writeState(dir: string, state: LocalState): void {
     writeFileSync(draft, `${JSON.stringify(state, null, 2)}\n`)
     renameSync(draft, path)
   } catch (thrown) {
-    rmSync(draft, { force: true })
+    if (existsSync(draft)) rmSync(draft)
     throw new CommandFailure(
       `${path} cannot be written (${errorText(thrown)}): give another --dir, or make room there.`,
     )

@@ -15,7 +15,7 @@ import type { CommandContext } from '../command-context.js'
  * @param given HOST:PORT, a URL, or the name of an agent of the local cluster
  */
 export function targetOf(given: string | undefined, context: CommandContext): string {
-  const wanted = given ?? context.env['MURMUR_API'] ?? ''
+  const wanted = namedApi(given, context.env)
   if (wanted !== '') return apiUrl(localApi(wanted, context) ?? wanted)
   const first = firstRunning(context)
   if (first === undefined) return apiUrl(DEFAULT_API)
@@ -23,6 +23,11 @@ export function targetOf(given: string | undefined, context: CommandContext): st
     context.err.write(`Asking ${first.name} of the local cluster in ${LOCAL_DIR} (${first.api}).\n`)
   }
   return apiUrl(first.api)
+}
+
+/** The agent that --api names, or else MURMUR_API; '' where neither does. Empty counts as not given. */
+export function namedApi(given: string | undefined, env: CommandContext['env']): string {
+  return [given, env['MURMUR_API']].find(Boolean) ?? ''
 }
 
 /** The URL of a running agent of the local cluster; undefined where none runs. */

@@ -2,7 +2,6 @@
 import { allShown } from '../../base/shown.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { ask } from '../client/api.js'
-import { elsewhereIn, typedHere } from '../client/typed-here.js'
 import type { CommandContext } from '../command-context.js'
 import { natural } from '../../base/natural.js'
 import { trimmedLines } from '../layout/table.js'
@@ -34,10 +33,7 @@ export async function keyStatus(options: QueryOptions, context: CommandContext):
   const lines = options.json
     ? [JSON.stringify({ nodes, findings }, null, 2)]
     : statusLines(allShown(nodes), allShown(findings))
-  const text = lines.join('\n')
-  context.out.write(
-    `${options.json ? text : typedHere(text, options.api, elsewhereIn(allShown(findings)))}\n`,
-  )
+  context.out.write(`${lines.join('\n')}\n`)
 }
 
 function statusLines(

@@ -4,7 +4,6 @@ import type { RouteInput } from '../../client/question.js'
 import type { Route } from '../../client/routes.js'
 import type { QueryOptions } from '../asking.js'
 import { asked, type CheckedAnswer } from '../client/api.js'
-import { elsewhereIn, typedHere } from '../client/typed-here.js'
 import type { CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 
@@ -18,10 +17,9 @@ export async function printAnswer<R extends Route>(
 ): Promise<CheckedAnswer<R>['answer']> {
   const url = targetOf(options.api, context)
   const { body, answer } = await asked(url, route, given)
-  const safe = allShown(answer)
   const text = options.json
     ? JSON.stringify(body, null, 2)
-    : typedHere(layout(safe, url).join('\n'), options.api, elsewhereIn(safe))
+    : layout(allShown(answer), url).join('\n')
   context.out.write(`${text}\n`)
   return answer
 }

@@ -12,10 +12,10 @@ import { repairLines } from '../layout/repair.js'
 import { drawnRing, endpointsLines, endpointsNote, rangesLines, ringLines } from '../layout/ring.js'
 import { statusFor } from '../layout/fitted-status.js'
 import { storyLines } from '../layout/story.js'
-import { coloursFor, type CommandContext } from '../command-context.js'
+import { coloursFor, exactly, type CommandContext } from '../command-context.js'
 import { printAnswer } from './print-answer.js'
 import { chosenBy, type Selection } from './selection.js'
-import { runningTarget, targetOf } from '../local/target.js'
+import { namedApi, runningTarget, targetOf } from '../local/target.js'
 
 interface CopiesOptions extends QueryOptions {
   /** How many copies the keyspace keeps, such as `dc1=3`. */
@@ -56,7 +56,7 @@ export async function status(
   }
   const effective = keyspace !== undefined
   const look = { names, only, tags, api, effective, colours: coloursFor(context) }
-  print(statusFor(context.out, allShown(answer), look).join('\n'), context)
+  exactly(context.out).write(`${statusFor(context.out, allShown(answer), look).join('\n')}\n`)
 }
 
 export async function ring(
@@ -106,7 +106,7 @@ export async function top(options: QueryOptions, context: CommandContext): Promi
  * that runs, because the one that was asked first may be killed meanwhile.
  */
 function choosing(options: QueryOptions, context: CommandContext): () => string {
-  const given = options.api ?? context.env['MURMUR_API'] ?? ''
+  const given = namedApi(options.api, context.env)
   const fixed = targetOf(options.api, context)
   return () => (given === '' ? (runningTarget(context) ?? fixed) : fixed)
 }

@@ -1,7 +1,6 @@
 /** `murmur repair now`: copies are compared before their turn. */
 import { allShown } from '../../base/shown.js'
 import { asked } from '../client/api.js'
-import { typedHere } from '../client/typed-here.js'
 import type { CommandContext } from '../command-context.js'
 import { nameList } from '../layout/names.js'
 import { targetOf } from '../local/target.js'
@@ -19,7 +18,5 @@ export async function repairNow(
   const { told, silent } = allShown(answer)
   const unheard = silent.length === 0 ? '' : ` ${nameList(silent)} could not be told.`
   const text = `Compared first from now on by ${nameList(told)}: \`murmur repair status\`.${unheard}`
-  context.out.write(
-    `${options.json ? JSON.stringify(body, null, 2) : typedHere(text, options.api)}\n`,
-  )
+  context.out.write(`${options.json ? JSON.stringify(body, null, 2) : text}\n`)
 }

@@ -3,7 +3,7 @@ import { shellWord } from '../../base/shell-word.js'
 import { shown } from '../../base/shown.js'
 import { doorOf } from '../../client/doors.js'
 import { ask, shortUrl } from '../client/api.js'
-import { CommandFailure, FAILED } from '../failure.js'
+import { CommandFailure } from '../failure.js'
 
 /**
  * The URL of the agent of a node. The agent has answered there, so that a command does not change another
@@ -24,16 +24,11 @@ export async function urlOfNode(asked: string, called: string, command: string):
       `${name} is not there: \`murmur explain ${shellWord(name)}\` says since when.`,
     )
   const door = doorOf(member, table, asked)
-  if ('closed' in door) {
-    const there = `type \`murmur ${command}\` on its host`
+  if ('closed' in door)
     throw new CommandFailure(
-      `${name} cannot be asked from here, ${door.closed}: ${there}, ` +
+      `${name} cannot be asked from here, ${door.closed}: type \`murmur ${command}\` on its host, ` +
         `or \`murmur ${command} --api HOST:PORT\` with the address of its API.`,
-      FAILED,
-      '',
-      [there],
     )
-  }
   const info = await ask(door.url, 'GET /v1/info', {})
   if (info.hostId === hostId) return door.url
   throw new CommandFailure(

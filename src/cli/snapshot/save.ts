@@ -65,7 +65,8 @@ export async function saveSnapshot(
     throw new CommandFailure(`${shown(file)} could not be saved: ${shown(errorText(thrown))}.`)
   } finally {
     forget()
-    await rm(part, { force: true })
+    // Where it could not be made, it cannot be looked for either.
+    await rm(part, { force: true }).catch(() => undefined)
   }
 }
 

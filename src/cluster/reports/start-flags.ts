@@ -75,7 +75,7 @@ function unsealed(live: readonly MemberView[]): string[] {
 }
 
 /** Without a code it neither knows the name of the cluster nor listens to other hosts. */
-function unkeyed(cluster: string, seeds: readonly Address[]): string[] {
+export function unkeyed(cluster: string, seeds: readonly Address[]): string[] {
   const elsewhere = seeds.map(splitAddress).find((at) => at && !isLoopback(at.host))
   const everywhere = elsewhere?.host.includes(':') === true ? '[::]' : '0.0.0.0'
   return [

@@ -67,7 +67,7 @@ test('a code brings in a copy that keeps nothing but the key', async () => {
 test('the first host founds a sealed cluster, a code brings others in, and a new key ends it', async () => {
   const a = await start({ ...own('a'), new: true, cluster: 'orders' })
   const code = await a.joinCode()
-  writeFileSync(join(base, 'code'), inviting(code).join('\n'))
+  writeFileSync(join(base, 'code'), inviting(code, ['--kv']).join('\n'))
   await start({ ...own('b'), join: code })
   await start({ ...own('c'), join: join(base, 'code') })
   await haveRingOf(3)
