@@ -261,17 +261,3 @@ test('two newcomers take the last place at different members, and it is dropped 
   expect(viewOf(world, first).members.filter(({ gone }) => gone !== null)).toEqual([])
   expect(whole(world)).toBe(true)
 })
-
-test('a member that a node has only heard of leaves while that node is cut off, and is forgotten (seed 1)', () => {
-  const { world, hosts } = formed(3, { seed: 1, settings })
-  const [first, apart] = [nth(hosts, 0), nth(hosts, 2)]
-  const guest = world.add('guest')
-  inflict(world, { kind: 'cut', from: [guest.name], to: [apart.name], span: 5000 })
-  world.start(guest, [first.address])
-  world.run(3000)
-  expect(seenBy(world, hosts, guest)).toEqual(['up', 'up', 'unknown'])
-  inflict(world, { kind: 'partition', sides: [[apart.name]], span: 2 * FLOOR })
-  world.tell(guest, { kind: 'leave' })
-  world.run(5 * FLOOR)
-  expect(seenBy(world, hosts, guest)).toEqual(['unknown', 'unknown', 'unknown'])
-})

@@ -662,7 +662,7 @@ export class FailureDetector {
     const { identity, state, incarnation, age } = told
     if (isPresent(state) && firstHand) return this.admit(told, now)
     if (isPresent(state)) {
-      this.parts.missing.told(identity, incarnation, now)
+      this.parts.missing.told(identity, incarnation)
       return this.parts.strangers.hear(identity, incarnation)
     }
     const expired = state === 'left' && age * 1000 >= this.settings.tombstoneFloor

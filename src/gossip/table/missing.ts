@@ -4,7 +4,6 @@
  * itself again without a seed. While anybody is missing no tombstone is dropped, because a missing member may still
  * take the dead one for alive.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId, Identity, Incarnation } from '../identity.js'
 import { NO_ROW, type Members } from './members.js'
 import type { Stranger } from './strangers.js'
@@ -13,8 +12,8 @@ import type { Stranger } from './strangers.js'
 const TOLD_MAX = 4096
 
 interface Entry extends Stranger {
-  /** When a rumor last told of the member; NEVER where an earlier run knew it, so that this one pings it. */
-  toldAt: Millis
+  /** Whether an earlier run knew the member, so that this one pings it. */
+  readonly isPinged: boolean
 }
 
 export class Missing {
@@ -31,23 +30,17 @@ export class Missing {
 
   /** An earlier run knew this member as alive. */
   expect({ identity, incarnation }: Omit<Stranger, 'tries'>): void {
-    this.entries.set(identity.hostId, { identity, incarnation, tries: 0, toldAt: NEVER })
+    this.entries.set(identity.hostId, { identity, incarnation, tries: 0, isPinged: true })
   }
 
   /** A rumor says that this member takes part. */
-  told(identity: Identity, incarnation: Incarnation, now: Millis): void {
+  told(identity: Identity, incarnation: Incarnation): void {
     const { hostId, generation } = identity
     const held = this.entries.get(hostId)
     if (held === undefined && this.entries.size >= TOLD_MAX) return
-    const toldAt = held?.toldAt === NEVER ? NEVER : now
-    if (held !== undefined && held.identity.generation >= generation) held.toldAt = toldAt
-    else this.entries.set(hostId, { identity, incarnation, tries: 0, toldAt })
-  }
-
-  /** Forgets those of whom no rumor has told since a time: once a tombstone is past its age, nobody tells of it. */
-  expire(before: Millis): void {
-    for (const [hostId, { toldAt }] of this.entries)
-      if (toldAt < before) this.entries.delete(hostId)
+    if (held !== undefined && held.identity.generation >= generation) return
+    const isPinged = held?.isPinged ?? false
+    this.entries.set(hostId, { identity, incarnation, tries: 0, isPinged })
   }
 
   /** What is known of a missing member; undefined if the member is not missing. */
@@ -69,7 +62,7 @@ export class Missing {
   /** The missing members to ping. */
   list(): Stranger[] {
     for (const hostId of this.entries.keys()) this.forgetMet(hostId)
-    return [...this.entries.values()].filter(({ toldAt }) => toldAt === NEVER)
+    return [...this.entries.values()].filter(({ isPinged }) => isPinged)
   }
 
   /** Forgets a member that this node has met. @returns whether it has */
