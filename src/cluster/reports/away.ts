@@ -264,13 +264,13 @@ function backFrom(
       const outside = findingsIn(other).find(({ code }) => code === 'node.outside')
       // The ring asks the operator first, and it has said how.
       if (outside?.steps.some((step) => isReplacing(step, each)) === true) return outside.steps
-      return isAsked || outside !== undefined
-        ? [
-            {
-              do: 'wait' as const,
-              for: `${calledBeside(other, each)} takes the place of ${each.name} once it may join`,
-            },
-          ]
+      if (isAsked || outside !== undefined) {
+        const what = `${calledBeside(other, each)} takes the place of ${each.name} once it may join`
+        return [{ do: 'wait' as const, for: what }]
+      }
+      const { address } = members.find(({ hostId }) => hostId === each.hostId) ?? each
+      return memberOf(record, other.hostId) !== undefined && other.address !== address
+        ? besideNamesake(record, each, lacking)
         : withoutDisk(record, each, other, lacking)
     }),
     ...(lacking === 'voters' && anew.size > 0 ? [FROZEN] : []),
@@ -313,6 +313,18 @@ function successorOf(
 function isReplacing(step: AdvisedStep, { name, hostId }: RecordMember): boolean {
   const [, command = '', node = ''] = step.do === 'run' ? step.argv : []
   return command === 'replace' && [name, hostId].includes(node)
+}
+
+/**
+ * A member beside another one of its name at another address. That may be the same agent without its disk, or a second
+ * one on its host, whose name both have by default: only the operator knows.
+ */
+function besideNamesake(record: RingRecord, old: RecordMember, lacking: Lacking): AdvisedStep[] {
+  const node = calledIn(record, old)
+  const start: AdvisedStep = { do: 'start', nodes: [node] }
+  if (lacking === 'voters') return [start]
+  const argv = removing(record, [old], lacking)
+  return [start, { do: 'run', argv, when: 'disk gone', loses: [node] }]
 }
 
 /** A member whose agent runs again as another node: to start it is would only add one more. */

@@ -454,8 +454,11 @@ function votersFew(record: RingRecord, away: Away, { members }: GossipView): Fin
 function locksFrozen(record: RingRecord, away: Away, view: GossipView): Finding[] {
   const { voters = [], before = [] } = record.locks ?? {}
   const old = muteOnLocks(view)
+  // One that was removed keeps its seat until the locks have been copied.
+  const isLost = (id: string): boolean =>
+    memberOf(record, id) === undefined || away.down.has(id) || away.mute.has(id) || old.has(id)
   for (const those of [voters, before]) {
-    const lost = those.filter((id) => away.down.has(id) || away.mute.has(id) || old.has(id))
+    const lost = those.filter(isLost)
     if (lost.length === 0 || those.length - lost.length >= majority(those.length)) continue
     const who =
       those === voters ? 'voters of the locks' : 'former voters, from whom the locks are copied,'

@@ -6,7 +6,7 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 import { EPHEMERAL_FACT } from '../ring-fact.js'
 import type { Finding } from './finding.js'
 import { findingsIn } from './findings-fact.js'
-import type { RingView } from './ring-view.js'
+import type { PeerView, RingView } from './ring-view.js'
 
 /** Digits of the id of a ring, and of the digest of a record, that people are shown. */
 export const DIGITS_SHOWN = 12
@@ -17,11 +17,20 @@ export function inOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId
   return new Set(others.map(({ hostId }) => hostId))
 }
 
+/** The same without those that stopped in order, or were forgotten: their last word is remembered for days. */
+export function stillInOtherRings(
+  { members }: Pick<GossipView, 'members'>,
+  { clusterId, peers }: RingView,
+): readonly PeerView[] {
+  const left = new Set(members.flatMap(({ hostId, gone }) => (gone === 'left' ? hostId : [])))
+  return peers.filter((peer) => peer.clusterId !== clusterId && !left.has(peer.hostId))
+}
+
 /** Seeds that answered, but belong to a cluster of another name. */
-export function seedForeign({ cluster, seeds }: GossipView, ring: RingView): Finding[] {
+export function seedForeign({ cluster, seeds, members }: GossipView, ring: RingView): Finding[] {
   // `ring.foreign` tells of another ring of this name. Of each ring only one address is kept, so its other seeds
   // cannot be told from seeds of another name.
-  const isNamesake = ring.current !== null && inOtherRings(ring).size > 0
+  const isNamesake = ring.current !== null && stillInOtherRings({ members }, ring).length > 0
   if (isNamesake || ring.foreigners.length > 0) return []
   // A member cannot change its cluster: its data belongs to that one.
   const orElse =
@@ -123,9 +132,11 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
       ...advise({ do: 'wait', for: 'the ring is there once all of them have answered' }),
     }
   const others = founders.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
-  const emptied = names.filter((name) =>
-    members.some((member) => member.name === name && up.has(member.hostId)),
+  // Founders on one host have the same name by default.
+  const newcomers = members.filter(
+    ({ hostId }) => up.has(hostId) && founders.every((each) => each.hostId !== hostId),
   )
+  const emptied = names.filter((name) => newcomers.some((member) => member.name === name))
   const anew: AdvisedStep = {
     do: 'mend',
     ...(emptied.length === 0

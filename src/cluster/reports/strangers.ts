@@ -9,7 +9,7 @@ import { calledIn, joiningAnew, whyBanned } from '../recovery-advice.js'
 import { askingThere } from './away.js'
 import type { Finding } from './finding.js'
 import { findingsIn } from './findings-fact.js'
-import { DIGITS_SHOWN, inOtherRings } from './no-ring.js'
+import { DIGITS_SHOWN, inOtherRings, stillInOtherRings } from './no-ring.js'
 import type { RingView } from './ring-view.js'
 
 export function ringForeign(
@@ -26,13 +26,8 @@ export function ringForeign(
     (memberOf(record, hostId) ?? bannedIn(record, hostId))?.name ??
     members.find((member) => member.hostId === hostId)?.name ??
     hostId
-  // The last word of one that has stopped in order, or was forgotten, is remembered for days.
-  const left = new Set(members.flatMap(({ hostId, gone }) => (gone === 'left' ? hostId : [])))
-  const said = ring.peers.filter(
-    ({ hostId, clusterId }) => clusterId !== ring.clusterId && !left.has(hostId),
-  )
   const found = [
-    ...said.map(({ hostId, clusterId }) => {
+    ...stillInOtherRings({ members }, ring).map(({ hostId, clusterId }) => {
       const node = nameOf(hostId)
       const from = members.find((member) => member.hostId === hostId)?.address ?? node
       return { hostId, node, who: node, id: clusterId, from }
