@@ -2,6 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import {
+  HOSTS_MAX,
   intentOf,
   intentsBytes,
   intentsOf,
@@ -10,6 +11,7 @@ import {
 } from '../../src/cluster/intent.js'
 import { cancelOfMove, Requests } from '../../src/cluster/changes/requests.js'
 import type { RingPeer } from '../../src/cluster/peers.js'
+import { firstRecord } from '../../src/cluster/plan/first.js'
 import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
@@ -267,4 +269,41 @@ test('an agent with a full list takes a new value for a setting that waits in it
   expect(requests.hasRoomFor(setting('8', 99, 'app.n3').wish)).toBe(true)
   requests.add(setting('8', 99, 'app.n3'), 0)
   expect(requests.mine).toHaveLength(OWN_MAX)
+})
+
+test('a value that is asked for twice is one request, unless another one came between', () => {
+  const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
+  const { requests } = asked([])
+  const current = firstRecord([newcomer('n1', 8, 2)], 0)
+  const first = requests.request(set('7'), current, 1, 0)
+  expect(requests.request(set('7'), current, 2, 0)).toEqual(first)
+  expect(requests.ended).toEqual([])
+  requests.request(set('8'), current, 3, 0)
+  requests.request(set('7'), current, 4, 0)
+  expect(requests.mine).toMatchObject([{ stamp: 4, wish: set('7') }])
+})
+
+test('a replication is not set back beside its movement, though another change of it waits', () => {
+  const alter = (dc1: number) =>
+    ({ kind: 'alter', name: 'shop', replication: network({ dc1 }) }) as const
+  const moving = after(withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
+  const { requests } = asked([])
+  expect(requests.request(alter(4), moving, 1, 0)).toHaveProperty('intents')
+  const steps = [{ argv: ['murmur', 'cancel', moving.record.moves[0]?.id] }]
+  expect(requests.request(alter(2), moving, 2, 0)).toMatchObject({ steps })
+})
+
+test('two removals that wait for each other stay two where one could not name all their nodes', () => {
+  const { record } = founders('n1')
+  const ids = Array.from({ length: HOSTS_MAX + 1 }, (_, i) => idOf(`n${i + 2}`))
+  const members = ids.map((hostId) => ({ ...known(record.members[0], 'a member'), hostId }))
+  const large = { ...record, members }
+  const removals = [ids.slice(0, 600), ids.slice(600)].map((hostIds) => {
+    return intentOf(idOf('n1'), 1, 1, { kind: 'remove', hostIds, loseData: true })
+  })
+  const { requests } = asked(removals)
+  requests.pending(large, 0)
+  const blocked = removals.map(({ id }) => ({ id, why: '', missing: ids }))
+  requests.work(large, blocked, 0)
+  expect(requests.mine).toEqual(removals)
 })

@@ -1,35 +1,47 @@
 /** What a node asks for by itself, for as long as there is a reason, and unless an operator cancels it. */
 import { expect, test } from '@jest/globals'
-import { Requests } from '../../src/cluster/changes/requests.js'
+import { known } from '../../src/base/assert.js'
+import { keepFromAutoReplace, Requests } from '../../src/cluster/changes/requests.js'
 import { Rules } from '../../src/cluster/changes/rules.js'
-import { Peers, type Membership } from '../../src/cluster/peers.js'
+import { Peers, type MemberEntry, type Membership } from '../../src/cluster/peers.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { VoteMemory } from '../../src/cluster/changes/voter.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
-import { after, founders, newcomer } from './fixture.js'
+import { NO_INPUTS, plan, type Blocked } from '../../src/cluster/plan/plan.js'
+import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const ring = founders('n1', 'n2')
 
-/** What a node asks for by itself, whose program understands feature level 2. It knows nobody else. */
-function asking(called: string, replaces = '') {
+/** An entry of gossip. @param downSince undefined: the node is up */
+function entryOf(called: string, downSince?: number): MemberEntry {
   const { tokens, ...who } = newcomer(called)
-  const { hostId } = who
   const numbers = { generation: 1, tag: 0, hostTag: 0, tokenCount: tokens, tokenDigest: 0 }
-  const identity = { ...who, ...numbers }
+  const state = downSince === undefined ? 'alive' : 'down'
+  return { identity: { ...who, ...numbers }, state, since: downSince ?? 0 }
+}
+
+const PATIENCE = 600_000
+
+/** What a node asks for by itself, whose program understands feature level 2. @param others whom else it knows */
+function asking(called: string, replaces = '', others: readonly MemberEntry[] = []) {
+  const hostId = idOf(called)
+  const all = [entryOf(called), ...others]
+  const member = (id: string) => all.find(({ identity }) => identity.hostId === id)
   const roll: Membership = {
-    member: (id) => (id === hostId ? { identity, state: 'alive', since: 0 } : undefined),
-    state: () => 'alive',
+    member,
+    state: (id) => member(id)?.state,
     facts: () => [],
-    present: () => [identity],
+    present: () => all.filter(({ state }) => state === 'alive').map(({ identity }) => identity),
   }
   const outbox = new RingOutbox()
   const peers = new Peers(roll, new VoteMemory(outbox, []))
   const requests = new Requests(hostId, { outbox, peers }, [])
-  const times = { silentFor: 0, joinerPatience: 0, lockTtl: 0 }
+  const times = { silentFor: 0, joinerPatience: PATIENCE, lockTtl: 0 }
   const settings = { replaces, expect: 0, features: 2, ...times }
   const rules = new Rules(hostId, { outbox, peers, requests }, settings)
   const own = { hostId, clusterId: '', epoch: 0, copied: [] }
-  const kinds = (now: number, votes = true, current = ring): string[] => {
+  const kinds = (now: number, votes = true, current = ring, blocked: Blocked[] = []): string[] => {
     requests.work(current.record, [], now)
     rules.work({
       current,
@@ -37,7 +49,7 @@ function asking(called: string, replaces = '') {
       own,
       votes,
       isOldCopy: false,
-      blocked: [],
+      blocked,
       isBeside: false,
       now,
     })
@@ -79,4 +91,36 @@ test('a node that may replace either of two members is told so in time, though n
   for (let now = 0; now < 10_000; now = rules.wakeAt) kinds(now, true, twins)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ reason: '2 members of the ring are called twin' }])
+})
+
+test('autoReplace removes a node in time though one that died earlier is kept', () => {
+  const five = founders('n1', 'n2', 'n3', 'n4', 'n5')
+  const replacing = after(five, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
+  const intents = [keepFromAutoReplace(replacing.record, idOf('n5'), 1)]
+  const next = plan(replacing, { ...NO_INPUTS, intents })
+  const current = known(next.kind === 'next' ? encodeRecord(next.record) : undefined, 'a record')
+  const hour = 3_600_000
+  const others = [entryOf('n2'), entryOf('n3'), entryOf('n4', hour), entryOf('n5', 0)]
+  const { kinds, rules, requests } = asking('n1', '', others)
+  for (let now = hour; now <= 2 * hour; now = rules.wakeAt) kinds(now, true, current)
+  const removals = requests.mine.map(({ wish }) => wish).filter(({ kind }) => kind === 'remove')
+  expect(removals).toMatchObject([{ hostIds: [idOf('n4')] }])
+})
+
+test('the join of a node that gossip has forgotten ends, after the patience, for a change that waits', () => {
+  const current = after(withKeyspace(ring), [{ kind: 'join', who: newcomer('n3') }])
+  const behind = known(current.record.moves[0], 'a movement').id
+  const blocked = [{ id: 'another join', why: '', missing: [], behind }]
+  const { kinds, rules } = asking('n1', '', [entryOf('n2')])
+  // It may be a newcomer of which gossip has not told yet.
+  expect(kinds(PATIENCE, true, current, blocked)).not.toContain('cancel')
+  expect(rules.wakeAt).toBe(2 * PATIENCE)
+  expect(kinds(rules.wakeAt, true, current, blocked)).toContain('cancel')
+})
+
+test('a node without its disk takes its own place also once gossip has forgotten who it was', () => {
+  const former = { ...newcomer('n3'), hostId: idOf('n9') }
+  const current = firstRecord([newcomer('n1'), newcomer('n2'), former], 0)
+  const { kinds } = asking('n3', '', [entryOf('n1'), entryOf('n2')])
+  expect([kinds(0, true, current), kinds(5000, true, current)]).toEqual([[], ['replace']])
 })

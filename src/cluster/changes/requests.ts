@@ -21,6 +21,7 @@ import { ringKeys } from '../durable-ring.js'
 import {
   ANY_EPOCH,
   givenUpBy,
+  HOSTS_MAX,
   intentOf,
   INTENTS_MAX,
   intentsBytes,
@@ -169,9 +170,14 @@ export class Requests {
     if (!this.hasRoomFor(wish)) return { why: 'too many intents of this node are pending' }
     if (wish.kind === 'cancel' && this.cancel(wish.move, record, now)) return { intents: [] }
     const seen = preview(heldNamedNow(current, this.parts.peers), wish, this.self)
-    // What is so already does not stay so if a pending request changes it.
-    const isSure = ![...this.open, ...this.all].some((other) => isAboutSame(other.wish, wish))
+    const rivals = [...this.open, ...this.all].filter((other) => isAboutSame(other.wish, wish))
+    // What is so already does not stay so if a pending request changes it. Only a cancel helps against a movement.
+    const isSure = rivals.length === 0 || isAltering(record, wish)
     if (seen.kind === 'refused' || (seen.kind === 'void' && isSure)) return seen
+    // A new request would end the equal one, for which somebody may wait.
+    const equal = this.open.find((own) => isOutdated(own.wish, wish) && isSame(own.wish, wish))
+    if (equal !== undefined && rivals.every(({ id }) => id === equal.id))
+      return { intents: [equal] }
     // It would be decided as void while the other one waits, and that one would then come true.
     if (seen.kind === 'void')
       for (const other of this.all)
@@ -447,7 +453,7 @@ export class Requests {
       const hostIds = [...new Set(all.flatMap((each) => each.hostIds))]
         .filter((hostId) => memberOf(record, hostId) !== undefined)
         .sort()
-      if (hostIds.every((hostId) => wish.hostIds.includes(hostId))) continue
+      if (hostIds.length > HOSTS_MAX || hostIds.every((it) => wish.hostIds.includes(it))) continue
       const loseData = all.every((each) => each.loseData)
       this.withdraw(id)
       this.ask(intentOf(author, base, stamp, { kind: 'remove', hostIds, loseData }), now)
@@ -606,10 +612,21 @@ function valueOf({ name }: { readonly name: string }, { config }: RingRecord): s
   return config.find((entry) => entry.name === name)?.value ?? ''
 }
 
+export function isSame(a: RingChange, b: RingChange): boolean {
+  return (
+    a.kind === b.kind && intentOf(NOBODY_ASKED, 0, 0, a).id === intentOf(NOBODY_ASKED, 0, 0, b).id
+  )
+}
+
 /** Whether two requests are about one setting, or about one keyspace. */
 function isAboutSame(a: RingChange, b: RingChange): boolean {
   const isAlike = (a.kind === 'configure') === (b.kind === 'configure')
   return isAlike && 'name' in a && 'name' in b && a.name === b.name
+}
+
+/** Whether a request is for the replication of a keyspace that a movement changes. */
+function isAltering({ moves }: RingRecord, wish: RingChange): boolean {
+  return wish.kind === 'alter' && moves.some(({ alters }) => alters?.name === wish.name)
 }
 
 /** Whether one request of an agent gives another value to what a later one is about. */

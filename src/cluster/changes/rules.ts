@@ -54,7 +54,7 @@ import { joiningAnew, whyBanned } from '../recovery-advice.js'
 import { acksFor, type Own } from './acks.js'
 import { keeping } from './copy-fact.js'
 import { joinOf, preview } from './preview.js'
-import { cancelOfMove, isKept, type Requests } from './requests.js'
+import { cancelOfMove, isKept, isSame, type Requests } from './requests.js'
 
 /** The wait before a node asks to join again: what ended its request may be over by then. */
 const JOIN_AGAIN: Millis = 30_000
@@ -356,8 +356,10 @@ export class Rules {
     const former = record.members.find(isLikeMe)
     if (former === undefined) return { kind: 'join', who }
     const { hostId, dc, rack } = former
-    if (peers.identity(hostId) === undefined && this.isMeeting(now)) return undefined
-    const isLost = peers.absentSince(hostId) !== undefined && !peers.isEphemeral(hostId)
+    const isUnknown = peers.identity(hostId) === undefined
+    if (isUnknown && this.isMeeting(now)) return undefined
+    // Gossip forgets one that left long ago. It will have kept what this node keeps.
+    const isLost = !peers.isPresent(hostId) && !peers.isEphemeral(isUnknown ? this.self : hostId)
     const fits = dc === who.dc && rack === who.rack
     // A join would need the former one too: where its rows may be lost, the operator is asked.
     return isLost && fits
@@ -528,6 +530,8 @@ export class Rules {
     if (!autoReplace) return asked
     const due = fallen.filter(({ wait }) => wait <= 0)
     const next = Math.min(...fallen.flatMap(({ wait }) => (wait > 0 ? wait : [])))
+    // Those that are due may have to be kept: then no record follows, and nothing else wakes this rule.
+    this.lookAt(now + next, now)
     const at = due.length === 0 || next <= CUT_SPREAD ? now + next : stableAt
     if (now < at) {
       this.lookAt(at, now)
@@ -590,6 +594,8 @@ export class Rules {
     const wishes = requests.pending(record, now).map(({ wish }) => wish)
     const gone = new Set(wishes.flatMap(givenUpBy).filter((hostId) => !peers.isPresent(hostId)))
     const acks = acksOf(gone.size === 0 ? NO_INPUTS : acksFor(record, peers, own))
+    const unknown = record.moves.flatMap(newcomersOf).filter((id) => !peers.identity(id))
+    const unknownSince = this.since('end movements', unknown.join(), now)
     return record.moves.flatMap((move): readonly Intent[] => {
       if (move.stage === 'back') return this.givingUpNewcomers(move, sight)
       const cancel = cancelOfMove(move.id)
@@ -598,14 +604,19 @@ export class Rules {
         blocked.some(({ behind }) => behind === move.id) ||
         requests.mine.some(({ id }) => id === cancel.id)
       const isHopeless = cannotEndWithout(record, move, gone, acks)
-      return isHopeless || (isInTheWay && this.isDeserted(move, now)) ? [cancel] : []
+      return isHopeless || (isInTheWay && this.isDeserted(move, unknownSince, now)) ? [cancel] : []
     })
   }
 
-  /** Whether the newcomer of a movement has been away for longer than the patience, be it dead or ended by Ctrl-C. */
-  private isDeserted(move: Move, now: Millis): boolean {
+  /**
+   * Whether the newcomer of a movement has been away for longer than the patience, be it dead or ended by Ctrl-C.
+   *
+   * @param unknownSince counts for one that gossip has forgotten, or has not told of yet
+   */
+  private isDeserted(move: Move, unknownSince: Millis, now: Millis): boolean {
     const { peers } = this.parts
-    const since = newcomersOf(move).flatMap((hostId) => peers.absentSince(hostId) ?? [])
+    const away = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
+    const since = away.map((hostId) => peers.absentSince(hostId) ?? unknownSince)
     const due = Math.min(...since) + this.settings.joinerPatience
     if (now < due) this.lookAt(due, now)
     return now >= due
@@ -614,7 +625,7 @@ export class Rules {
   private givingUpNewcomers(move: Move, { record }: Sight): readonly Intent[] {
     if (record.features < GIVING_UP_LEVEL) return []
     const { peers } = this.parts
-    const hostIds = newcomersOf(move).filter((hostId) => peers.absentSince(hostId) !== undefined)
+    const hostIds = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
     if (hostIds.length === 0) return []
     const wish = { kind: 'remove', hostIds, loseData: false } as const
     // No agent looks it up in a later record, so voters may form it anew when the horizon rises.
@@ -626,12 +637,6 @@ export class Rules {
 function formed({ current, record }: Sight, wish: RingChange, mark: string): Intent {
   const hash = digestHex(encodeUtf8(`${current.digest} ${mark}`))
   return intentOf(NOBODY_ASKED, record.epoch, parseInt(hash.slice(0, STAMP_DIGITS), 16), wish)
-}
-
-function isSame(a: RingChange, b: RingChange): boolean {
-  return (
-    a.kind === b.kind && intentOf(NOBODY_ASKED, 0, 0, a).id === intentOf(NOBODY_ASKED, 0, 0, b).id
-  )
 }
 
 /**
