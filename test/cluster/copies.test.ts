@@ -2,6 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { MovedRows, ToldMoves } from '../../src/cluster/changes/copies.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
+import type { RingChange } from '../../src/cluster/intent.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import {
   after,
@@ -64,4 +65,20 @@ test('a copy is told of once its acknowledgement is on the disk, and not before'
   expect(told()).toEqual([['a'], 0])
   copies.stored(ringKeys.copied)
   expect(told()).toEqual([['a', 'b'], 1])
+})
+
+test('the grace period goes on over records that change no range, and begins anew with one that does', () => {
+  const restored = { copied: [], served: null }
+  const options = { self: idOf('n1'), empty: false, grace: MINUTE, restored }
+  const first = withKeyspace(founders('n1'), 1)
+  const dropsAfter = (wish: RingChange): boolean => {
+    const copies = new MovedRows(options, new RingOutbox(), peersOf())
+    const { record } = after(first, [wish])
+    const own = copies.own({ clusterId: '', epoch: record.epoch })
+    copies.drop(first.record, own, true, 0)
+    copies.drop(record, own, true, MINUTE)
+    return copies.droppableUnder(record) !== undefined
+  }
+  expect(dropsAfter({ kind: 'configure', name: 'autoReplace', value: 'true' })).toBe(true)
+  expect(dropsAfter({ kind: 'drop', name: 'shop' })).toBe(false)
 })

@@ -54,12 +54,12 @@ interface CopiesOptions {
   readonly restored: { readonly copied: readonly string[]; readonly served: number | null }
 }
 
-/** The ranges that may be deleted under one epoch, once all is confirmed. */
+/** What may be deleted under one epoch, once all is confirmed. */
 interface Due {
-  readonly epoch: number
-  readonly spares: readonly Spare[]
-  /** When the grace period ends; NEVER while a new owner has not confirmed. */
+  readonly drop: Droppable
+  /** When the grace period ends; NEVER until all new owners have confirmed these ranges once. */
   readonly at: Millis
+  readonly isConfirmed: boolean
 }
 
 /** What the cleanup waits for last, in the words of status and doctor. */
@@ -100,7 +100,7 @@ export class MovedRows {
   }
 
   get wakeAt(): Millis {
-    return this.due?.at ?? NEVER
+    return this.due?.isConfirmed === true ? this.due.at : NEVER
   }
 
   /** The last report of the data plane is on the disk. */
@@ -239,20 +239,22 @@ export class MovedRows {
   drop(record: RingRecord, own: Own, sure: boolean, now: Millis): void {
     const { epoch } = record
     if (this.empty || this.droppable?.epoch === epoch) return
-    const held = this.due?.epoch === epoch ? this.due : undefined
+    const held = this.due
     this.due = undefined
     this.dropWaits = this.obstacle(record, sure)
     if (this.dropWaits !== null) return
-    const spares = held?.spares ?? sparesOf(record, this.self)
-    const unconfirmed = this.unconfirmed(record, spares, own)
-    const since = held === undefined || held.at === NEVER ? now + this.grace : held.at
-    const dueAt = unconfirmed === null ? since : NEVER
-    if (dueAt > now) {
-      this.due = { epoch, spares, at: dueAt }
+    const drop = held?.drop.epoch === epoch ? held.drop : droppableIn(record, this.self)
+    const unconfirmed = this.unconfirmed(record, drop.spares, own)
+    const isConfirmed = unconfirmed === null
+    // Settings may change more often than the grace period lasts: it goes on over records that leave the same rows.
+    const begun = held !== undefined && isSameDrop(held.drop, drop) ? held.at : NEVER
+    const at = isConfirmed ? Math.min(begun, now + this.grace) : begun
+    if (!isConfirmed || at > now) {
+      this.due = { drop, at, isConfirmed }
       this.dropWaits = unconfirmed ?? GRACE
       return
     }
-    this.droppable = { epoch, spares, keyspaces: record.keyspaces.map(labelOf) }
+    this.droppable = drop
     this.outbox.event({ kind: 'ring.drop', ...this.droppable })
   }
 
@@ -273,6 +275,16 @@ export class MovedRows {
     const names = late.map((id) => this.peers.nameNow(id) ?? nameIn(record, id)).sort()
     return late.length === 0 ? null : `${names.join(', ')} to apply epoch ${record.epoch}`
   }
+}
+
+function droppableIn(record: RingRecord, self: HostId): Droppable {
+  const { epoch, keyspaces } = record
+  return { epoch, spares: sparesOf(record, self), keyspaces: keyspaces.map(labelOf) }
+}
+
+function isSameDrop(a: Droppable, b: Droppable): boolean {
+  const said = ({ spares, keyspaces }: Droppable): string => JSON.stringify([spares, keyspaces])
+  return a === b || said(a) === said(b)
 }
 
 function bytesOfCopied(moves: readonly string[]): Uint8Array | null {
