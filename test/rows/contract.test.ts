@@ -192,6 +192,16 @@ describe('of an engine', () => {
     await expect(tried(idle, 'takes the last')).rejects.toThrow('a scan to end')
   })
 
+  test('whose scans cut long values, that is what is wrong', async () => {
+    const engine = new (class extends MemoryStorage {
+      override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+        for await (const batch of super.scan(span))
+          yield batch.map(({ key, value }) => ({ key, value: value.subarray(0, 65_535) }))
+      }
+    })()
+    await expect(tried(engine, 'takes an empty value')).rejects.toThrow('from a scan')
+  })
+
   test('whose first batch is empty nothing is wrong', async () => {
     const engine = new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {

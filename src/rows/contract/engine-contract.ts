@@ -112,6 +112,8 @@ async function valuesOfAnySize(engine: Engine): Promise<void> {
   expectSame(text(await engine.get(bytes('empty'))), '', 'the empty value')
   const found = await engine.get(bytes('large'))
   expectThat(isSame(found, value), 'the largest value back')
+  const [large] = await entriesIn(engine, { from: bytes('large'), to: null })
+  expectThat(isSame(large?.value, value), 'the largest value back from a scan')
 }
 
 /** Many engines take none so long: they serve where the keys of all rows are short. */
