@@ -1,7 +1,9 @@
 /** The contract of a store on the sorted array that stands in for one; and that it has teeth. */
 import { describe, expect, test } from '@jest/globals'
+import { RpcError, type Rpc } from '../../src/base/rpc.js'
 import type { Case } from '../../src/rows/contract/case.js'
 import { checkBatches, engineContract } from '../../src/rows/contract/engine-contract.js'
+import { rpcContract } from '../../src/rows/contract/rpc-contract.js'
 import { storageContract } from '../../src/rows/contract/storage-contract.js'
 import { walContract } from '../../src/rows/contract/wal-contract.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -270,4 +272,20 @@ test('the contract fails a log that reads on into what is appended meanwhile, an
   const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
   const reading = cases.find(({ name }) => name.startsWith('reads up to'))
   await expect(reading?.run()).rejects.toThrow('what is read while more is appended')
+})
+
+test('the contract fails a transport that never tells the maker of pieces that the asker has left', async () => {
+  const nothing = (): Promise<void> => Promise.resolve()
+  const rpc: Rpc = {
+    serve: () => undefined,
+    close: nothing,
+    ask: () => Promise.reject(new RpcError('timeout', 'no answer in time')),
+    open: async function* () {
+      yield await Promise.resolve({ position: new Uint8Array(), bytes: Uint8Array.of(0, 0, 0, 3) })
+    },
+  }
+  const subject = { asker: rpc, answerer: rpc, there: '', nowhere: '', cut: () => undefined }
+  const cases = rpcContract(() => Promise.resolve({ subject, end: nothing }))
+  const leaving = cases.find(({ name }) => name.startsWith('tells the maker'))
+  await expect(leaving?.run()).rejects.toThrow('to be told')
 })

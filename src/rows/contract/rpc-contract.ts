@@ -114,12 +114,15 @@ async function backPressure({ asker, answerer, there }: RpcPair): Promise<void> 
 
 async function leavesEarly({ asker, answerer, there }: RpcPair): Promise<void> {
   let left: () => void = () => undefined
-  const told = new Promise<void>((resolve) => (left = resolve))
-  answerer.serve(serviceOf({ pieces: counted(1e9, 1000, undefined, () => left()) }))
+  const told = new Promise<boolean>((resolve) => (left = () => resolve(true)))
+  const pieces = counted(1e9, 1000, undefined, () => left())
+  answerer.serve({ ...serviceOf({ pieces }), answer: () => new Promise(() => undefined) })
   for await (const piece of asker.open(there, 'count', NOTHING, PATIENT)) {
     if (numberIn(piece) === 3) break
   }
-  await told
+  // The contract has no clock but the transport's: this question is never answered.
+  const late = asker.ask(there, 'hang', NOTHING, PATIENT).catch(() => undefined)
+  expectThat((await Promise.race([told, late])) === true, 'the maker of pieces to be told')
 }
 
 async function streamRefused({ asker, answerer, there }: RpcPair): Promise<void> {
