@@ -97,7 +97,7 @@ export class Agents {
         // A program may abort with the very error that another of its calls ended with.
         if (!(error instanceof ClientError) || asked.signal?.aborted === true) throw error
         if (error.code === 'api.closed') this.stopping.set(url, performance.now())
-        if (error.code === 'agent.silent') this.silent.set(url, performance.now())
+        if (isSilent(error)) this.silent.set(url, performance.now())
         const isOwn = isOwnLack(error)
         if (isOwn) said = error
         else if (!isGone(error, again)) throw error
@@ -133,7 +133,8 @@ export class Agents {
 
   async one(url: string, path: string, question: RequestOptions): Promise<Response> {
     const token = this.options.token()
-    const shown = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    // A token that was read from a file ends with its line.
+    const shown = token === undefined ? {} : { authorization: `Bearer ${token}`.trimEnd() }
     // An address that the cluster has told may be that of another cluster's agent by now.
     const hostId = this.options.urls.includes(url) ? undefined : this.others.get(url)
     const meant = hostId === undefined ? {} : { [MEANT_HOST]: hostId }
@@ -149,7 +150,7 @@ export class Agents {
   }
 
   /** Asks where the other agents are, so that some are known when this one is gone. */
-  private async learn(url: string): Promise<void> {
+  async learn(url: string): Promise<void> {
     const now = performance.now()
     if (now - this.learned < LEARN_MS) return
     this.learned = now
@@ -171,7 +172,7 @@ const OWN: readonly string[] = [
   ...['ring.none', 'lock.ring', 'kv.off', 'repair.none'],
 ]
 
-export function isOwnLack({ code }: ClientError): boolean {
+export function isOwnLack({ code }: Pick<ClientError, 'code'>): boolean {
   return OWN.includes(code)
 }
 
@@ -179,6 +180,11 @@ export function isOwnLack({ code }: ClientError): boolean {
  * Whether the agent is gone, so that another may be asked.
  * @param again whether another may be asked even if this one has perhaps done it
  */
-function isGone({ code }: ClientError, again: boolean): boolean {
-  return code === 'agent.absent' || code === 'api.closed' || (again && code === 'agent.silent')
+function isGone(error: ClientError, again: boolean): boolean {
+  return ['agent.absent', 'api.closed'].includes(error.code) || (again && isSilent(error))
+}
+
+/** Whether the agent gave no answer. A proxy before it then gives one of its own (RFC 9110, 15.6.3 to 15.6.5). */
+function isSilent({ code, status }: ClientError): boolean {
+  return code === 'agent.silent' || (code === 'answer.strange' && [502, 503, 504].includes(status))
 }

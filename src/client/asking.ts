@@ -1,6 +1,6 @@
 /** Questions whose answers are one JSON value, as the route declares it. */
 import * as v from 'valibot'
-import type { Agents } from './agents.js'
+import { isOwnLack, type Agents } from './agents.js'
 import { ClientError } from './client-error.js'
 import { checkNames } from './fitting.js'
 import type { AnswerOf } from './known.js'
@@ -14,6 +14,9 @@ const TIMEOUT_MS = 10_000
 /** A timer that is set for longer fires at once. */
 const LONGEST_MS = 2 ** 31 - 1
 
+const BATCH = 'POST /v1/kv/:keyspace'
+type Batch = typeof BATCH
+
 export class AgentRequests {
   private readonly agents: Agents
   /** As the program gave it. */
@@ -24,15 +27,26 @@ export class AgentRequests {
     this.timeout = timeout
   }
 
-  /** Whoever answers. @param again whether another agent may do it when one has perhaps done it */
-  async any<R extends Route>(
-    route: R,
-    given: RouteInput<R>,
-    again = route.startsWith('GET '),
-  ): Promise<RouteAnswer<R>> {
+  /** Whoever answers. Only a read is repeated where an agent has perhaps done it. */
+  async any<R extends Route>(route: R, given: RouteInput<R>): Promise<RouteAnswer<R>> {
     const { path, ...question } = this.questionOf(route, given)
-    const { response } = await this.agents.any(path, () => question, again)
+    const { response } = await this.agents.any(path, () => question, route.startsWith('GET '))
     return parsed(shapeOf(route, response.status), await jsonIn(response), path)
+  }
+
+  /** As `any`. An agent does not refuse a batch for what it lacks itself, but each of its rows. */
+  async batch(given: RouteInput<Batch>): Promise<RouteAnswer<Batch>> {
+    const { path, ...question } = this.questionOf(BATCH, given)
+    const again = 'get' in given.body
+    /** Bounded by the agents that are known. */
+    const tried = new Set<string>()
+    for (let first: string | undefined; ;) {
+      const { url, response } = await this.agents.any(path, () => question, again, first)
+      const answer = parsed(shapeOf(BATCH), await jsonIn(response), path)
+      first = isUndone(answer) ? this.agents.next(tried.add(url)) : undefined
+      if (first === undefined) return answer
+      tried.add(first)
+    }
   }
 
   /** The first agent that was named, and no other. */
@@ -54,6 +68,14 @@ export class AgentRequests {
     const patience = Math.min(this.timeout ?? TIMEOUT_MS + replicas, LONGEST_MS)
     return { patience, whole: true, ...questionFor(route, given) } as const
   }
+}
+
+/** Whether the agent has done nothing of a batch, and another one may. */
+function isUndone({ results }: RouteAnswer<Batch>): boolean {
+  return (
+    results.length > 0 &&
+    results.every((each) => 'error' in each && isOwnLack({ code: each.error.code ?? '' }))
+  )
 }
 
 /** @throws {ClientError} answer.strange */

@@ -66,13 +66,16 @@ export async function* follow(
       if (!shared && at !== undefined && at !== url) yield gapAfter(last)
       at = url
       const parser = new EventParser()
-      for await (const text of textOf(response, following.silence ?? SILENCE_MS))
+      for await (const text of textOf(response, following.silence ?? SILENCE_MS)) {
+        // A stream may outlast all agents that were known when it began.
+        if (own !== true) void agents.learn(url)
         for (const arrival of parser.feed(text)) {
           // One piece may have hundreds of events, and whoever follows may take long over each.
           if (isOver(signal)) return
           if (arrival.id !== '') last = arrival.id
           if (arrival.data !== '' || all === true) yield arrival
         }
+      }
       const message = `${url} closed the stream of events.`
       throw new ClientError({ code: 'agent.silent', message })
     } catch (error) {

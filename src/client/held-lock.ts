@@ -25,6 +25,8 @@ const PATIENCE_MS = 15_000
 const RETURN_MS = 2000
 /** Agents take a wait of twelve digits at most: 31 years. */
 const FOR_EVER_MS = 1e12
+/** Agents keep so many bytes of a note, and refuse a path with a very long one. */
+const NOTE_BYTES = 200
 
 export interface LockWish {
   /** Milliseconds to wait for it, 0 to try once; for ever where it is absent. */
@@ -141,7 +143,8 @@ export async function takeLock(
   wish: LockWish,
   waiting: WaitListener,
 ): Promise<HeldLock> {
-  const { wait, note, signal } = wish
+  const { wait, signal } = wish
+  const note = typeof wish.note === 'string' ? wish.note.slice(0, NOTE_BYTES) : wish.note
   const millis =
     wait === undefined || wait >= FOR_EVER_MS ? undefined : Math.max(0, Math.round(wait))
   checkNames('POST /v1/locks/:name', { name })

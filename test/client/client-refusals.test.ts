@@ -246,3 +246,72 @@ test('a watch goes on over an agent that starts anew, and is in no ring for a mo
   expect((await records.next()).value).toMatchObject({ epoch: 2 })
   await records.return(undefined)
 })
+
+test.each(['ring.none', 'kv.busy'])('a batch whose rows all get %s goes on', async (code) => {
+  const refused = { error: { code, message: '', next: '' } }
+  const resultsOf = (...answers: readonly object[][]) => {
+    const fetch = (url: string | URL | Request): Promise<Response> => {
+      const { port } = new URL(url instanceof Request ? url.url : url)
+      return Promise.resolve(json(200, { results: answers[Number(port) - 1] }))
+    }
+    const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch })
+    return client.batch('k', { delete: ['x', 'y'] })
+  }
+  expect(await resultsOf([refused, refused], [row, row])).toEqual([row, row])
+  expect(await resultsOf([refused, refused], [refused, refused])).toEqual([refused, refused])
+  expect(await resultsOf([refused, row], [row, row])).toEqual([refused, row])
+})
+
+test('an agent whose proxy answers in its place is silent: a read is repeated, and a write is not', async () => {
+  const proxy = (): Promise<Response> => Promise.resolve(new Response('Gone', { status: 502 }))
+  expect(await beside(proxy).get('k', 'x')).toEqual(read)
+  const client = beside(proxy)
+  await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ status: 502 })
+  expect(await client.put('k', 'x', 'v')).toEqual(row)
+})
+
+test('a program that only follows events learns of agents that come later', async () => {
+  const played = new Played()
+  played.moods = ['answers']
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
+  const [first, up] = [writable.getWriter(), 'data: {"event":"member.up"}\n\n']
+  const fetch: typeof played.fetch = (url, init) => {
+    if (url === 'http://127.0.0.1:2/v1/events') return Promise.resolve(new Response(up))
+    const isFirst = url === 'http://127.0.0.1:1/v1/events' && !readable.locked
+    return isFirst ? Promise.resolve(new Response(readable)) : played.fetch(url, init)
+  }
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+  try {
+    const heard = jest.fn()
+    const events = new Client({ agents: '127.0.0.1:1', fetch }).events()
+    void events.next().then(heard)
+    for (let beats = 0; beats < 5; beats++) {
+      await jest.advanceTimersByTimeAsync(15_000)
+      played.moods = ['answers', 'answers']
+      await first.write(Buffer.from(': still here\n\n'))
+    }
+    await jest.advanceTimersByTimeAsync(1000)
+    played.moods = ['is gone', 'answers']
+    await first.abort()
+    await jest.advanceTimersByTimeAsync(1000)
+    expect(heard).toHaveBeenCalledWith({
+      done: false,
+      value: expect.objectContaining({ event: 'gap' }),
+    })
+    await events.return(undefined)
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
+test('a long note is cut, and not sent in a path that no agent takes', async () => {
+  const first = jest.fn<typeof fetch>(() => Promise.reject(new Error('no answer')))
+  await beside(first).lock('a', { note: 'x'.repeat(20_000) })
+  expect(first.mock.calls[0]?.[0]).toBe(`http://127.0.0.1:1/v1/locks/a?note=${'x'.repeat(200)}`)
+})
+
+test('the line end behind a token is not sent: at a Unix socket no request could be made', async () => {
+  const given = jest.fn<typeof fetch>(() => Promise.resolve(json(200, { alive: true })))
+  await new Client({ agents: '127.0.0.1:1', token: 'word\n', fetch: given }).alive()
+  expect(given.mock.calls[0]?.[1]?.headers).toEqual({ authorization: 'Bearer word' })
+})

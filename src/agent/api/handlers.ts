@@ -195,7 +195,8 @@ async function hasten(name: string | undefined, sources: ApiSources): Promise<Ht
     return refuse(409, 'repair.none', 'This agent keeps no rows, so it compares none.', next)
   }
   const record = sources.record()?.record
-  const keyspace = record?.keyspaces.find((each) => each.name === name)
+  if (record === undefined) return ringless('it has no copies to compare', outside(sources)?.steps)
+  const keyspace = record.keyspaces.find((each) => each.name === name)
   if (name !== undefined && keyspace === undefined) {
     const message = `There is no keyspace ${JSON.stringify(name)}.`
     return refuse(404, 'repair.no-keyspace', message, '`murmur keyspace list` names them.')

@@ -29,7 +29,7 @@ export const SESSION_LOCKS = 10_000
 const UNSENT = 4 * 1024 * 1024
 /** Clients end their work after a second without a line: three beats may come late. */
 const BEAT: Millis = 300
-/** Between two looks at a lease that is about to end: within SILENCE it is renewed, or its locks are lost. */
+/** Between two looks at a lease that is about to end. */
 const LOOK: Millis = 5
 
 /** A stream of JSON objects, one a line. */
@@ -228,17 +228,25 @@ class Client {
     this.waits.add(stop)
     this.locks.hasClients = true
     try {
-      const lock = await this.locks.lock(name, { ...options, signal: stop.signal })
-      // A client trusts in a grant for as long as in a sign of life.
-      while (!this.lasts && !lock.signal.aborted) await sleep(LOOK)
-      // The client was never told that it has the lock.
-      const why: unknown = lock.signal.reason
-      if (stop.signal.aborted || lock.signal.aborted) await lock.release()
-      stop.signal.throwIfAborted()
-      if (why instanceof LockError)
-        throw why.code === 'lock.lost' ? new LockError('lock.majority', why.message) : why
-      this.keep(lock)
-      return lock
+      for (let { wait } = options; ;) {
+        const asked = monotonic()
+        const lock = await this.locks.lock(name, { ...options, wait, signal: stop.signal })
+        // A client trusts in a grant for as long as in a sign of life. Over a slow link no renewal may leave that much.
+        for (let left = SILENCE; left > 0 && !this.lasts && !lock.signal.aborted; left -= LOOK)
+          await sleep(LOOK)
+        if (this.lasts && !lock.signal.aborted && !stop.signal.aborted) {
+          this.keep(lock)
+          return lock
+        }
+        // The client was never told that it has the lock.
+        const why: unknown = lock.signal.reason
+        await lock.release()
+        stop.signal.throwIfAborted()
+        if (why instanceof LockError && why.code !== 'lock.lost') throw why
+        if (wait !== undefined) wait -= monotonic() - asked
+        if (wait !== undefined && wait <= 0)
+          throw new LockError('lock.majority', `The voters answer too late for the lock ${name}.`)
+      }
     } finally {
       this.waits.delete(stop)
     }

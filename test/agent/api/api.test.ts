@@ -120,6 +120,7 @@ let ready = true
 let refusal: string | undefined
 let ownStore: StoreReplica | undefined
 let voters: FakeVoters
+let hasten: ApiSources['hasten']
 
 beforeEach(async () => {
   journal = new Journal({ name: 'n1', hostId: view.self }, () => START, 4)
@@ -130,6 +131,7 @@ beforeEach(async () => {
   ring = noRing
   record = undefined
   voters = new FakeVoters()
+  hasten = undefined
   const sources: ApiSources = {
     view: () => seen,
     record: () => record,
@@ -156,6 +158,9 @@ beforeEach(async () => {
     cleaned: () => 3,
     get ownStore() {
       return ownStore
+    },
+    get hasten() {
+      return hasten
     },
     traffic: () => [{ name: 'datagrams_sent', help: 'Sent.', value: 7 }],
     command: (command) => {
@@ -390,6 +395,33 @@ test.each([
   expect((await answer).status).toBe(status)
   await ask('/v1/locks/a?token=1', { method: 'DELETE' })
   await (await answer).text()
+})
+
+test('whoever waits for a lock waits on when it is lost before it was told of', async () => {
+  const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
+  const answer = await fetch(`http://${api.address}/v1/locks/a`, { method: 'POST' })
+  await until(() => lease.mock.calls.length > 2)
+  lease.mockRestore()
+  voters.lose('a')
+  await until(() => voters.open === 1)
+  await ask('/v1/locks/a?token=2', { method: 'DELETE' })
+  expect(await answer.text()).toContain('"granted"')
+})
+
+test('a lock whose lease is always about to end is not kept from others', async () => {
+  jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
+  const { body } = await ask('/v1/locks/a?wait=0', { method: 'POST' })
+  expect(body).toMatchObject({ error: { code: 'lock.majority' } })
+  expect(voters.open).toBe(0)
+})
+
+test('an agent that is in no ring compares nothing, and says why', async () => {
+  hasten = () => Promise.resolve({ told: [], silent: [] })
+  for (const body of ['{}', '{"keyspace":"shop"}'])
+    expect(await ask('/v1/repair', { method: 'POST', body })).toMatchObject({
+      status: 409,
+      body: { error: { code: 'ring.none' } },
+    })
 })
 
 test.each(['prototype', 'constructor'])('%s is a name as any other', (name) => {
