@@ -8,6 +8,9 @@ import { bareProgram } from './bare-program.js'
 import { exitCodeOf } from './ending.js'
 import { ownContext } from './command-context.js'
 
+/** How long what a `--program` or an engine has left open may keep the process alive after its agent. */
+const LINGER_MS = 10_000
+
 /** @param args what follows the program's name @returns the exit code */
 export function runAgentAlone(args: readonly string[]): Promise<number> {
   const context = ownContext()
@@ -15,5 +18,10 @@ export function runAgentAlone(args: readonly string[]): Promise<number> {
     const program = bareProgram(context)
     agentCommand(program, context, startAgent)
     return program.parseAsync(args, { from: 'user' })
-  }, context)
+  }, context).finally(() => setTimeout(endProcess, LINGER_MS).unref())
+}
+
+/** Its supervisor waits for the exit code. A program that listens to the signal itself decides when it ends. */
+function endProcess(): void {
+  if (process.listenerCount('SIGTERM') === 0) process.exit()
 }

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf, runAgent, type Agent, type AgentSettings } from '../../src/index.js'
-import { until } from '../until.js'
+import { coming, until } from '../until.js'
 
 let base = ''
 /** Those started. */
@@ -40,6 +40,15 @@ test('an agent has joined once it meets another, and the first one at once', asy
   const b = await start('b', { seeds: [a.address] })
   await b.joined
   expect(upAt(b)).toBe(2)
+})
+
+test('so has one that is found by another while its name service hangs', async () => {
+  const hang = (): Promise<never> => new Promise(() => undefined)
+  const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'a'), seeds: ['slow.test:1'] }
+  const a = await runAgent(configurationOf(own), { resolver: { addresses: hang, services: hang } })
+  agents.push(a)
+  await start('b', { seeds: [a.address] })
+  await coming(a.joined, 'joined')
 })
 
 test('an agent that meets nobody has not joined, and says so when it is stopped', async () => {

@@ -1,5 +1,6 @@
 /** A node is behind from its start until nobody keeps hints for it, and says when that is over. */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import { CatchUp } from '../../src/rows/repair/catch-up.js'
@@ -10,6 +11,13 @@ import { Hints } from '../../src/rows/repair/hints.js'
 import type { Proof } from '../../src/cluster/reports/proof.js'
 import { REPAIR_FACT, repairFactBytes } from '../../src/cluster/reports/repair-fact.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
+import { CopyJournal } from '../../src/rows/copying/copy-journal.js'
+import { NodeSight } from '../../src/rows/node-sight.js'
+import { MissedLog } from '../../src/rows/requests/missed-log.js'
+import { RowServices } from '../../src/rows/row-services.js'
+import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { TcpRpc } from '../../src/agent/data/tcp-rpc.js'
+import { MemoryWal } from '../agent/data/rig.js'
 import { until } from '../until.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
@@ -175,4 +183,46 @@ test('a node that keeps no range any more waits for no proof', async () => {
   node.hear(started)
   await until(() => said.length > 0, 'it lacks nothing')
   expect(said).toEqual([GENERATION])
+})
+
+test('lost rows are not back before the movements have ended that were under way', async () => {
+  const nothing = (): undefined => undefined
+  const node = { records: [withKeyspace(bare)], trusted: true, isPresent: () => true }
+  const sight = new NodeSight({ ...node, addressOf: nothing, time: () => STARTED }, idOf('n1'), '')
+  const { record } = withKeyspace(bare)
+  const moving = (id: string): void => {
+    const moves = [{ id }] as unknown as typeof record.moves
+    jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...record, moves })
+  }
+  let looks = 0
+  const sleep = (): Promise<void> => {
+    looks++
+    return turn()
+  }
+  const stored = new MemoryStorage()
+  const files = { write: () => Promise.resolve(), after: machineClock.after, wall: () => NOW }
+  const services = new RowServices({
+    sight,
+    stored,
+    versions: new VersionedStore(stored),
+    journal: await CopyJournal.open(new MemoryWal()),
+    hints: await Hints.open(stored, { pause: sleep, time: () => NOW }),
+    misses: new MissedLog({ missed: [] }, files),
+    rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
+    settings: { rate: 0, linkRate: 0, parallel: 1 },
+    time: { ...machineClock, sleep },
+    ...{ life: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
+    onEarlier: nothing,
+  })
+  // Repair has proved all that this node keeps so far.
+  const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
+  jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])
+  moving('under way')
+  let isWhole: boolean | undefined
+  void services.regain().then((outcome) => (isWhole = outcome))
+  await until(() => looks > 10 || isWhole !== undefined, 'looks')
+  expect(isWhole).toBeUndefined()
+  moving('begun after the loss')
+  await until(() => isWhole === true, 'whole')
+  await services.close()
 })

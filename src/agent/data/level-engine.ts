@@ -7,6 +7,7 @@ import {
   type Entry,
   type Span,
 } from '../../rows/storage.js'
+import { isFreeing } from '../../rows/freeing.js'
 import { after } from '../system/clock.js'
 import {
   bytesOf,
@@ -77,7 +78,11 @@ export class LevelEngine implements Engine {
   }
 
   write(changes: readonly Change[]): Promise<void> {
-    return this.file.write(bytesOf(changes), (level) => writeBatch(level, changes))
+    return this.file.write(
+      bytesOf(changes),
+      (level) => writeBatch(level, changes),
+      isFreeing(changes),
+    )
   }
 
   async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
@@ -96,7 +101,7 @@ export class LevelEngine implements Engine {
   }
 
   drop(span: Span): Promise<void> {
-    return this.file.write(0, (level) => level.clear(rangeOf(span)))
+    return this.file.write(0, (level) => level.clear(rangeOf(span)), true)
   }
 
   close(): Promise<void> {

@@ -85,6 +85,11 @@ export class LevelStorage extends SummedStorage {
     return count
   }
 
+  /** By itself LevelDB compacts only as more is written, and a deletion writes next to nothing. */
+  compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    return this.file.read((level) => level.compactRange(from, to))
+  }
+
   probe(): Promise<void> {
     return this.file.probe()
   }

@@ -77,7 +77,7 @@ export class SocketEngine implements Engine {
 
   async close(): Promise<void> {
     const connection = await this.connection?.catch(() => undefined)
-    connection?.end()
+    connection?.close()
   }
 
   private async ask(call: string, fields: readonly FrameField[]): Promise<readonly FrameField[]> {
@@ -133,8 +133,9 @@ class Connection {
     })
   }
 
-  end(): void {
-    this.socket.end()
+  /** Does not wait for the other side: an engine that hangs would keep the process from ending. */
+  close(): void {
+    this.socket.destroy()
   }
 
   private take(piece: Buffer): void {

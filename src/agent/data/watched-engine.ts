@@ -17,6 +17,7 @@ import {
   type Entry,
   type Span,
 } from '../../rows/storage.js'
+import { isFreeing } from '../../rows/freeing.js'
 import { described } from '../../base/described.js'
 import { compareBytes } from '../../base/byte-order.js'
 import type { DiskReserve } from '../disk/free-room.js'
@@ -108,7 +109,7 @@ export class WatchedEngine implements Engine {
 
   write(changes: readonly Change[]): Promise<void> {
     return this.inTurn(async () => {
-      await this.look(bytesOf(changes))
+      await this.look(bytesOf(changes), isFreeing(changes))
       await this.answered(() => this.engine.write(changes))
     })
   }
@@ -205,7 +206,7 @@ export class WatchedEngine implements Engine {
     const done = this.last.then(() => this.confirm()).then(work)
     this.last = done.catch(() => undefined)
     await done
-    this.care.heard?.(undefined)
+    if (!this.care.room.isShort) this.care.heard?.(undefined)
   }
 
   /** @param holds the age from which a look is repeated @throws {StorageError} where the sentinel is gone */
@@ -224,8 +225,8 @@ export class WatchedEngine implements Engine {
     return this.looked.done
   }
 
-  private async look(bytes: number): Promise<void> {
-    const why = await this.care.room.lacks(bytes)
+  private async look(bytes: number, frees = false): Promise<void> {
+    const why = await this.care.room.lacks(bytes, frees)
     if (why !== undefined) throw this.heard(this.full(why))
   }
 

@@ -43,8 +43,13 @@ export async function freeRoom(directory: string, disks = system): Promise<numbe
 /** Bytes written after which the free room is looked at again: to ask costs more than a small write. */
 const LOOK = 4 * 1024 * 1024
 
+/** Free bytes down to which rows are deleted, whatever the reserve: with fewer LevelDB may fail to compact, or to open again. */
+const FOR_DELETING = 64 * 1024 * 1024
+
 /** Room that must stay free on a disk, looked at now and then. */
 export class DiskReserve {
+  /** Whether the last look found too little. */
+  isShort = false
   private readonly directory: string
   private readonly bytes: number
   private readonly free: (directory: string) => Promise<number>
@@ -63,14 +68,19 @@ export class DiskReserve {
     this.unlooked = LOOK
   }
 
-  /** @param bytes about how much is to be written. @returns why there is no room for it */
-  async lacks(bytes: number): Promise<string | undefined> {
+  /**
+   * @param bytes about how much is to be written
+   * @param isFreeing whether the write makes room, for which it may use the reserve
+   * @returns why there is no room for it
+   */
+  async lacks(bytes: number, isFreeing = false): Promise<string | undefined> {
     this.unlooked += bytes
     if (this.unlooked < LOOK || this.bytes === 0) return undefined
     const free = await this.free(this.directory)
-    if (free < this.bytes) return `${inMib(free)} are free, ${inMib(this.bytes)} are kept`
-    this.unlooked = 0
-    return undefined
+    this.isShort = free < this.bytes
+    if (!this.isShort) this.unlooked = 0
+    if (!this.isShort || (isFreeing && free >= FOR_DELETING)) return undefined
+    return `${inMib(free)} are free, ${inMib(this.bytes)} are kept`
   }
 }
 

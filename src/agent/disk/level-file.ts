@@ -124,9 +124,9 @@ export class LevelFile {
     }
   }
 
-  /** @param bytes about how much is written */
-  write(bytes: number, work: Work): Promise<void> {
-    return this.inTurn(() => this.writeNow(bytes, work))
+  /** @param bytes about how much is written @param isFreeing see `DiskReserve.lacks` */
+  write(bytes: number, work: Work, isFreeing = false): Promise<void> {
+    return this.inTurn(async () => this.writeNow(await this.ready(bytes, isFreeing), work))
   }
 
   /** Checks whether a write would succeed now, and reports that through `heard`. */
@@ -156,7 +156,7 @@ export class LevelFile {
     timer?.unref()
     try {
       await done
-      heard?.(undefined)
+      if (!this.room.isShort) heard?.(undefined)
     } catch (error) {
       const trouble = this.known(error)
       if (trouble.trouble !== 'closed') heard?.(trouble)
@@ -167,15 +167,14 @@ export class LevelFile {
   }
 
   /** The database, which is opened again first where necessary. */
-  private async ready(bytes: number): Promise<LevelDatabase> {
-    const why = await this.room.lacks(bytes)
+  private async ready(bytes: number, isFreeing = false): Promise<LevelDatabase> {
+    const why = await this.room.lacks(bytes, isFreeing)
     if (why !== undefined) throw full(this.directory, why)
     if (this.broken || this.lost) this.openAnew()
     return this.current
   }
 
-  private async writeNow(bytes: number, work: Work): Promise<void> {
-    const level = await this.ready(bytes)
+  private async writeNow(level: LevelDatabase, work: Work): Promise<void> {
     try {
       await work(level, this.doubtful)
       this.doubtful = false

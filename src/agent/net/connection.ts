@@ -9,8 +9,8 @@ import { errorCodes } from '../../base/thrown.js'
 import { FRAME_LIMIT, FrameReader, frameHeader } from './frames.js'
 import { TurnWriter } from './turn-writer.js'
 
-/** Most bytes that wait for the system to take them: one frame of the largest size, with its length. */
-const UNSENT = FRAME_LIMIT + 4
+/** Most bytes that wait for the system to take them: two frames of the largest size, such as a proposal and the record that is chosen. */
+const UNSENT = 2 * (FRAME_LIMIT + 4)
 /** How long a connection that ends may still send what was written. */
 const LAST_WORDS: Millis = 1000
 

@@ -28,6 +28,7 @@ const CODES: Readonly<Record<string, number>> = {
   'data.foreign': 5,
   'data.newer': 5,
   'data.damaged': 5,
+  'rows.damaged': 5,
   'place.changed': 5,
 }
 

@@ -24,6 +24,10 @@ const ASKED = { timeout: 15_000 }
  * are few, and to compare them the owner would read all that it has between them.
  */
 const FEW = 16 * 1024
+/** Bytes of deleted rows after which the store gives their room back: the disk may be almost full, and a stop waits for it. */
+const PIECE = 32 * 1024 * 1024
+/** Fewer are left to the store, for it writes the files around them anew. */
+const PIECE_LEAST = 4 * 1024 * 1024
 
 export interface CleanerParts extends Omit<CopyParts, 'versions'> {
   readonly versions: Pick<VersionedStore, 'bind' | 'boundsNow' | 'flush' | 'remove'>
@@ -94,20 +98,35 @@ export class Cleaner {
     owners: readonly HostId[],
     may: () => boolean,
   ): Promise<void> {
-    let { from } = span
     if (!may()) return
     // First the bounds: a floor that outlives its rows would say that all of them had been deleted.
     await this.parts.versions.bind([span], (held) => (may() ? NO_BOUNDS : held))
+    for (let rest: Span | undefined = span; rest !== undefined;)
+      rest = await this.clearPiece(rest, owners, may)
+  }
+
+  /** Deletes the first rows of a span, by a scan of their own: a store keeps what a scan sees. @returns the rest, if any */
+  private async clearPiece(
+    span: Span,
+    owners: readonly HostId[],
+    may: () => boolean,
+  ): Promise<Span | undefined> {
+    let { from } = span
+    let bytes = 0
     for await (const batch of this.parts.storage.scan(span)) {
       const last = batch[batch.length - 1]
-      if (last === undefined || !may()) return
+      if (last === undefined || !may()) return undefined
       if (this.parts.isRead?.() === true) throw new Error('a snapshot needs these rows')
       await this.parts.pace.take(sizeOf(batch))
       const next = behind(span, last.key).from
       for (const owner of owners) await this.hand({ from, to: next }, batch, owner, may)
       if (await this.parts.versions.remove(batch, may)) this.counts.dropped += batch.length
       from = next
+      bytes += sizeOf(batch)
+      if (bytes >= PIECE) break
     }
+    if (bytes >= PIECE_LEAST) await this.parts.storage.compact?.(span.from, from)
+    return bytes >= PIECE ? { from, to: span.to } : undefined
   }
 
   /** Gives these rows to an owner, unless they are many and its digest of them is the same. */

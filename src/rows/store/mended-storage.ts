@@ -75,6 +75,10 @@ export class MendedStorage implements Storage {
     return this.storage.drop(span)
   }
 
+  async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    await this.storage.compact?.(from, to)
+  }
+
   close(): Promise<void> {
     return this.storage.close()
   }

@@ -72,6 +72,17 @@ test('writes that were on their way to the disk when the range moved do not stay
   expect([...(await old.rows()).keys()]).toEqual([hex(Buffer.from('!g'))])
 })
 
+test('a long span is deleted in pieces, after each of which the store gives their room back', async () => {
+  const left: number[] = []
+  const compact = (): Promise<void> => Promise.resolve(void left.push(70 - cleaner.counts.dropped))
+  const { cleaner, storage } = await stage.add('c', Object.assign(new MemoryStorage(), { compact }))
+  const value = new Uint8Array(1024 * 1024)
+  await storage.write(rows(70).map(({ key }) => ({ key, value })))
+  cleaner.begin(drop([], []))
+  await until(() => cleaner.cleaned === 5, 'cleaned')
+  expect(left).toEqual([38, 6, 0])
+})
+
 /** Counts the rows that are read of a span. */
 class Counting extends MemoryStorage {
   read = 0

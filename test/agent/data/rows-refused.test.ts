@@ -1,18 +1,26 @@
 /** A store that refuses rows says why, to whoever looks: also while nobody writes. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { EngineStorage } from '../../../src/agent/data/watched-engine.js'
+import { DiskReserve } from '../../../src/agent/disk/free-room.js'
 import { LevelFile, storageError } from '../../../src/agent/disk/level-file.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { RowsHealth } from '../../../src/agent/data/rows-health.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { run } from '../../../src/cli/run.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { ALL_ROWS } from '../../../src/rows/row.js'
+import { NO_CHANGE } from '../../../src/rows/storage.js'
+import { raised } from '../../../src/rows/store/bounds.js'
 import { FakeWorld } from '../../cli/fake-world.js'
 import { until } from '../../until.js'
+import { row, rows, Stage } from './rig.js'
 
 let directory = ''
 
@@ -58,6 +66,50 @@ test('too little room is told before anybody writes, once, and taken back when i
   ])
   expect(health.refusals).toBe(3)
   health.end()
+  await storage.close()
+})
+
+test.each(['LevelDB', 'an engine'])(
+  '%s below its reserve deletes a dropped keyspace, and goes on refusing rows',
+  async (kind) => {
+    const { told, findings, health } = listener()
+    const MIB = 1024 * 1024
+    let left = 1000 * MIB
+    const free = (): Promise<number> => Promise.resolve(left)
+    const care = { name: 'own', room: new DiskReserve(directory, 256 * MIB, free) }
+    const storage =
+      kind === 'LevelDB'
+        ? await LevelStorage.open(directory, { reserve: 256 * MIB, free, heard: health.hear })
+        : new EngineStorage(new MemoryStorage(), { ...care, heard: health.hear })
+    const stage = new Stage()
+    const { versions, cleaner } = await stage.add('a', storage)
+    await versions.merge(rows(10))
+    await versions.bind([ALL_ROWS], raised({ promise: 1, floor: 1 }))
+    left = 64 * MIB
+    health.begin(findings, () => storage.probe())
+    health.end()
+    await storage.probe()
+    cleaner.begin({ kind: 'ring.drop', epoch: stage.epoch, spares: [], keyspaces: [] })
+    await until(() => cleaner.counts.dropped === 10, 'dropped')
+    expect(told.map(({ code }) => code)).toEqual(['rows.refused'])
+    await expect(versions.put(row('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
+    left--
+    await expect(storage.write([NO_CHANGE])).rejects.toMatchObject({ trouble: 'full' })
+    await stage.end()
+    await storage.close()
+  },
+)
+
+test('the room of rows that the cleaner deletes goes back to the disk', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  const stage = new Stage()
+  const { cleaner } = await stage.add('a', storage)
+  // LevelDB cannot compress these.
+  await storage.write(rows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
+  cleaner.begin({ kind: 'ring.drop', epoch: stage.epoch, spares: [], keyspaces: [] })
+  await until(() => cleaner.cleaned === stage.epoch, 'cleaned')
+  expect(await storage.size()).toBeLessThan(500_000)
+  await stage.end()
   await storage.close()
 })
 

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fieldsIn, MESSAGE_BYTES, messageBytes } from '../../../src/agent/data/socket-engine.js'
 import { SocketEngine } from '../../../src/agent/data/socket-engine.js'
+import { coming, until } from '../../until.js'
 
 let directory = ''
 let server: Server
@@ -45,6 +46,21 @@ test('the bytes are those of the documentation', async () => {
   expect(await engine.get(Buffer.from('a'))).toBeNull()
   expect(asked[0]).toBe('0000000c00000003676574' + '0000000161')
   await engine.close()
+})
+
+test('closing does not wait for an engine that hangs', async () => {
+  const accepted: Socket[] = []
+  server.on('connection', (socket: Socket) => {
+    socket.allowHalfOpen = true
+    accepted.push(socket)
+  })
+  answer = () => undefined
+  const engine = await SocketEngine.open(path())
+  const asking = engine.get(Buffer.from('a')).catch(() => 'ended')
+  await until(() => asked.length > 0)
+  await engine.close()
+  expect(await coming(asking, 'the end of the connection')).toBe('ended')
+  for (const socket of accepted) socket.destroy()
 })
 
 test('a write may have more changes than a call has arguments', async () => {

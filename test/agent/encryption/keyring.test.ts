@@ -87,6 +87,11 @@ test('local up --secure makes one keyring for all agents, and keeps it', async (
   expect((await openKeyring(join(dir, 'keyring'))).keys).toEqual(keys)
 })
 
+test('a folder in place of a keyring is called one, and nobody is told to change its mode', async () => {
+  mkdirSync(file, { mode: 0o755 })
+  await expect(openKeyring(file)).rejects.toThrow(`${file} is a folder`)
+})
+
 test('a keyring that others can read is refused by agents and commands', async () => {
   writeFileSync(file, `1 ${A}\n`)
   for (const mode of [0o640, 0o604, 0o620]) {

@@ -197,6 +197,13 @@ test('ten times as many as there is room for, who say nothing or never finish, k
   expect(friends.map(({ destroyed }) => destroyed)).toEqual([false, false])
 })
 
+test('two frames of the largest size may be sent in one turn', async () => {
+  const [a, b] = [await peer(), await peer()]
+  for (let i = 0; i < 2; i++) a.streams.send(b.address, Buffer.alloc(FRAME_LIMIT))
+  expect(a.streams.overflowed).toBe(0)
+  await until(() => b.streams.framesIn === 2)
+})
+
 test('a peer that does not read is dropped when too much is unsent', async () => {
   const deaf = createServer((socket) => {
     socket.pause()

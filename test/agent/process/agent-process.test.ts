@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
 import { EventEmitter, once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -89,6 +89,15 @@ test('SIGHUP has files read again, as of other daemons, and ends it only where a
   Object.assign(host.stdout, { isTTY: true })
   host.emit('SIGHUP')
   expect(await code).toBe(0)
+})
+
+test('damaged rows end it with the code after which nobody starts it again', async () => {
+  const rows = join(base, 'data', 'rows')
+  await mkdir(rows, { recursive: true })
+  await writeFile(join(rows, '000005.ldb'), '')
+  const { host, code } = begin({ kv: true })
+  expect(await code).toBe(5)
+  expect(host.err).toContain('(rows.damaged)')
 })
 
 test('a second signal exits at once', async () => {

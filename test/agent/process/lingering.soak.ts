@@ -1,0 +1,20 @@
+/** The process of `murmur agent` ends after its agent, so that a supervisor gets the exit code. */
+import { expect, test } from '@jest/globals'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { buildCommand, LiveCluster } from '../../cli/live-cluster.js'
+
+test('also where its program has left a timer running', async () => {
+  await buildCommand()
+  const cluster = new LiveCluster(60_000)
+  const program = join(cluster.folder, 'program.mjs')
+  const work = 'setInterval(() => undefined, 1000); throw new Error("broken")'
+  writeFileSync(program, `export default () => { ${work} }`)
+  const places = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
+  try {
+    const ended = await cluster.murmur('agent', ...places, '--program', program)
+    expect(ended).toMatchObject({ code: 1, err: expect.stringContaining('program.failed') })
+  } finally {
+    await cluster.close()
+  }
+}, 120_000)
