@@ -219,3 +219,18 @@ test('a miss that was noted by a clock a year ahead is proved once that is set r
   await hints.proved(n1, NOW)
   expect(hints.of(n1)).toEqual({ count: 0, more: 0 })
 })
+
+test.each([
+  ['more', 5],
+  ['fewer', 1],
+])('totals of %s hints than the disk has kept leave the replica to repair', async (_, count) => {
+  const storage = new MemoryStorage()
+  const first = await Hints.open(storage, atOnce)
+  for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
+  await first.close()
+  await storage.write([heapEntry({ hostId: n1, count, bytes: count * key('a').length, more: 0 })])
+  const hints = await Hints.open(storage, atOnce)
+  await hints.played(n1, await hints.next(n1))
+  expect(await hints.next(n1)).toEqual([])
+  expect((await Hints.open(storage, atOnce)).of(n1)).toEqual({ count: 0, more: NOW })
+})

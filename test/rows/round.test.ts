@@ -341,3 +341,25 @@ test('keys count for the pace as values do', async () => {
   await runRound(replicas, WHOLE)
   expect(take).toHaveBeenNthCalledWith(1, key.length + value.length)
 })
+
+test('a replica gets a row that another one overwrites during the round, and a third still has', async () => {
+  const replicas = cluster()
+  const leader = known(replicas.get(idOf('n1')), 'n1')
+  const lacking = known(replicas.get(idOf('n3')), 'n3')
+  const acknowledged = row(0, 5, 'acknowledged')
+  const rest = Array.from({ length: 8000 }, (_, key) => row(key + 1, 5, ''))
+  rest.sort((a, b) => compareBytes(a.key, b.key))
+  for (const replica of replicas.values())
+    await replica.storage.write(replica === lacking ? rest : [...rest, acknowledged])
+  const asked = new Set<string>()
+  await runRound(replicas, WHOLE, {
+    answers: ({ request, by, to }) => {
+      asked.add(request.kind)
+      if (request.kind === 'promise' && to === by)
+        void leader.storage.write([row(0, NOW + 1, 'half done')])
+      return true
+    },
+  })
+  expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raise']))
+  expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
+})

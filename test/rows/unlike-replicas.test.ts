@@ -222,3 +222,20 @@ test('a new token reads a row for which the last one was shown while clocks were
   for (const { versions } of [a, b]) await versions.bid(row(0, null).key, { ...fence, stamp })
   expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
 })
+
+test.each([
+  ['is done', 2, ['written', '0.95']],
+  ['does not arrive', 1000, ['timeout', 'refused']],
+])('a token alone takes the place of no lost row, if its write %s', async (_, millis, told) => {
+  const { a, b, c, put, get } = replicas({
+    features: 3,
+    delay: (_to, ask) => (ask.kind === 'write' && ask.repairs !== true ? millis : undefined),
+  })
+  await a.versions.put(row(NOON - 9000, 'deleted'))
+  for (const { versions, storage } of [b, c]) {
+    await versions.put(row(NOON - 8000, null))
+    storage.isDamaged = true
+  }
+  if (millis > 2) a.versions.put = () => new Promise(() => undefined)
+  expect([await put('0.95', { fence }), await get()]).toEqual(told)
+})

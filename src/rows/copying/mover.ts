@@ -298,9 +298,9 @@ class RangeCopy {
         await this.adopt(bounds, false)
         // A refill copies a range that this node already keeps. It deletes nothing: the source may have lost rows.
         const gone = this.task.refills === true ? [] : bounds
-        const parts = { ...this.partsFor(source), bounds: gone }
+        const onWhole = (): Promise<void> => this.adopt(bounds, true)
+        const parts = { ...this.partsFor(source), bounds: gone, onWhole }
         await copySpan(address, request, this.legOf(i, source), parts)
-        await this.adopt(bounds, true)
       }
       this.sources.took(source)
       this.current = 0
@@ -488,6 +488,8 @@ export interface SpanParts extends Means {
   readonly isWanted: () => boolean
   /** Told of each batch of the first pass: its bytes, and its last key. */
   readonly onRows: (bytes: number, key: Uint8Array) => void
+  /** Awaited once all rows are here, before the journal says so: after a crash nothing more is done for such a span. */
+  readonly onWhole?: () => Promise<void>
 }
 
 /** Resolves when all rows that the source has of the span are on the disk here, or newer versions of them. */
@@ -502,6 +504,7 @@ export async function copySpan(
   const rest = reached === undefined ? request : { ...request, ...behind(request, reached.key) }
   await fetchAll(from, rest, parts, (key) => parts.journal.note(leg, { kind: 'key', key }))
   await compare(from, request, parts)
+  await parts.onWhole?.()
   await parts.journal.note(leg, { kind: 'end' })
 }
 

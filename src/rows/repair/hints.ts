@@ -178,10 +178,19 @@ export class Hints {
       })
       this.playing.set(hostId, playing)
       const [first] = found
+      const isMiscounted = rest === all && first === undefined && this.heapOf(hostId).count > 0
+      if (isMiscounted) await this.inTurn(() => this.correct(hostId))
       if (keys.length > 0 || first === undefined) return keys
       await this.lose(hostId, first.key)
       rest = behind(all, first.key)
     }
+  }
+
+  /** Counts the hints, and replaces totals that differ: the disk has lost a write of hints, and kept later totals. */
+  private async correct(hostId: HostId): Promise<void> {
+    const found = await this.counted(hostId)
+    const { count, bytes } = this.heapOf(hostId)
+    if (found.count !== count || found.bytes > bytes) await this.store([found], [])
   }
 
   /** The disk has damaged the only word of which row this was. */
@@ -209,6 +218,8 @@ export class Hints {
         over.push(key)
         changes.push({ key: stored, value: null })
       }
+      const held = this.heapOf(hostId)
+      if (held.count < over.length || held.bytes < sizeOf(over)) await this.correct(hostId)
       const { count, bytes, more } = this.heapOf(hostId)
       const left = { count: count - over.length, bytes: bytes - sizeOf(over) }
       await this.store([{ hostId, more, ...left }], changes)

@@ -103,7 +103,7 @@ export class Leader {
     const { range } = this.round
     const said = yield* this.askSketches()
     const different = differing(range, said)
-    for (const parts of batched(yield* this.narrow(different, said))) yield* this.mend(parts)
+    for (const parts of batched(yield* this.narrow(different))) yield* this.mend(parts)
     const equal = this.disputed === 0
     const refused = this.all.filter((hostId) => !this.lives.has(hostId))
     const result = { compared: this.there, refused, equal, given: this.given }
@@ -129,14 +129,11 @@ export class Leader {
    * Narrows parts down to the rows that differ, each as a range of its own. The parts stay as they
    * are if filters would take more bytes than the outlines of all their rows.
    */
-  private *narrow(
-    parts: readonly Part[],
-    said: readonly Told<readonly Sketch[]>[],
-  ): Asking<readonly Part[]> {
+  private *narrow(parts: readonly Part[]): Asking<readonly Part[]> {
     const rows = parts.reduce((sum, { entries }) => sum + entries, 0)
     const most = Math.min(CELLS, rows * CELLS_AN_OUTLINE)
     for (let cells = cellsFor(parts.length, PARTS); cells < most; cells *= 2) {
-      const tokens = yield* this.compareFilters(parts, this.unlike(said), cells)
+      const tokens = yield* this.compareFilters(parts, cells)
       if (tokens !== undefined)
         return tokens.map((right) => ({ range: { left: previousToken(right), right }, entries: 1 }))
     }
@@ -144,31 +141,17 @@ export class Leader {
   }
 
   /**
-   * One replica for each different content: the filters of equal replicas would be equal. The
-   * leader is preferred, for its answers need no network.
-   */
-  private unlike(said: readonly Told<readonly Sketch[]>[]): ReadonlySet<HostId> {
-    const byContent = new Map<string, HostId>()
-    for (const [by, sketches] of said) {
-      const content = sketches.map(({ hash }) => `${hash.hi} ${hash.lo}`).join()
-      const isFirst = by === this.round.by || !byContent.has(content)
-      if (isFirst && this.there.includes(by)) byContent.set(content, by)
-    }
-    return new Set(byContent.values())
-  }
-
-  /**
-   * @returns the rows that differ; undefined: more cells are needed, or a replica did not answer
+   * Asks every replica, also those with equal sketches: one of them may have overwritten a row since, and then shows
+   * nothing of it. Another that lacks the row would look equal, and get a floor without the row.
+   *
+   * @returns the rows that differ; undefined: more cells are needed
    */
   private *compareFilters(
     parts: readonly Part[],
-    asked: ReadonlySet<HostId>,
     cells: number,
   ): Asking<readonly Token[] | undefined> {
     const ranges = joined(parts.map(({ range }) => range))
-    const request: RepairRequest = { kind: 'filter', ranges, cells }
-    const said = yield* this.ask((to) => (asked.has(to) ? request : undefined))
-    if (said.length < asked.size) return undefined
+    const said = yield* this.ask(() => ({ kind: 'filter', ranges, cells }))
     const [first, ...others] = said.map(([, answer]) => {
       return Filter.of(answer.kind === 'filter' ? answer.filter : NOTHING)
     })

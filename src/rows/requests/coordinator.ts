@@ -51,7 +51,10 @@ export interface Operation {
   readonly mends?: boolean
   /** For a read: a replica that missed a write of the row, and must hold the newest version in the end. */
   readonly fills?: HostId
-  /** For a read: the version is not shown to anybody, so the replicas need not have the same in the end. */
+  /**
+   * For a read or a bid before a write: the version is not shown to anybody, so the replicas need not have the same in the
+   * end, and a damaged copy counts as an answer.
+   */
   readonly looks?: true
 }
 
@@ -259,7 +262,7 @@ export class Coordinator {
   }
 
   private attemptAt(places: Places, hedgeAt: Millis): Attempt {
-    const { ask, level } = this.operation
+    const { ask, level, looks = false } = this.operation
     const { dc } = this.ring
     const { writes, reads } = places
     const audienceOf = (order: readonly Member[]): Replicas => ({
@@ -267,14 +270,14 @@ export class Coordinator {
       isPresent: (hostId) => this.ring.isPresent(hostId),
       hedgeAt,
     })
-    if (ask.kind === 'moment' || (ask.kind === 'read' && this.operation.looks === true))
-      return lookAttempt(ask, needsOf(level, reads, dc), audienceOf(reads.members))
+    if (ask.kind === 'moment' || (ask.kind === 'read' && looks))
+      return lookAttempt(ask, needsOf(level, reads, dc), audienceOf(reads.members), looks)
     if (ask.kind !== 'read') {
       const needs = writes.flatMap((copies) => needsOf(level, copies, dc))
       const audience = audienceOf(nearFirst(everybodyIn(writes), dc))
       return ask.kind === 'write'
         ? writeAttempt(ask, needs, audience)
-        : lookAttempt(ask, needs, audience)
+        : lookAttempt(ask, needs, audience, looks)
     }
     if (this.operation.mends === true) {
       const { self } = this.ring
@@ -495,7 +498,12 @@ function writeAttempt(ask: WriteAsk, needs: readonly Need[], audience: Replicas)
  * Asks all replicas, and joins what they say. Once as many as the level needs have answered, that includes every write that
  * was acknowledged. If the question shows the token of a lock, lower ones are refused for good from then on.
  */
-function lookAttempt(ask: LookAsk, needs: readonly Need[], audience: Replicas): Attempt {
+function lookAttempt(
+  ask: LookAsk,
+  needs: readonly Need[],
+  audience: Replicas,
+  countsDamaged: boolean,
+): Attempt {
   const tally = new Tally(needs)
   let newest: Uint8Array | null = null
   let latest = NO_MOMENT
@@ -509,7 +517,7 @@ function lookAttempt(ask: LookAsk, needs: readonly Need[], audience: Replicas): 
       if (answer?.kind === 'row' && answer.value !== null)
         newest = newest === null ? answer.value : joined(newest, answer.value)
       // Over a damaged row the replica takes only what comes after all that it can have been.
-      const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED && ask.kind === 'read'
+      const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED && countsDamaged
       hasDamaged ||= isDamaged
       const isTold = isDamaged || answer?.kind === 'row' || answer?.kind === 'moment'
       if (isTold) tally.accept(by)

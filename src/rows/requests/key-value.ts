@@ -487,7 +487,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private async bid({ ticket, key, bid }: EffectOf<'bid'>): Promise<void> {
-    const held = await this.parts.versions.bid(key, bid).catch(troubleOf)
+    const failed = (error: unknown): Found =>
+      error instanceof DamagedRow && this.mender.isLost(key) ? 'damaged' : troubleOf(error)
+    const held = await this.parts.versions.bid(key, bid).catch(failed)
     this.act(this.plane.found(ticket, held, this.time.now()))
   }
 

@@ -52,6 +52,11 @@ export class Mender {
     return this.running.has(key.join())
   }
 
+  /** Whether a row is damaged, and no other replica can restore it. */
+  isLost(key: Uint8Array): boolean {
+    return this.known.get(key.join())?.state === 'lost'
+  }
+
   /** Whether a write is newer than a damaged row in its place, which it may then overwrite. */
   comesAfter(entry: Entry): boolean {
     const found = this.known.get(entry.key.join())?.found

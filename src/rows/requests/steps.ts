@@ -115,7 +115,7 @@ export function* writing(
         return yield* doneBy(target, entry, found)
       if (fence !== null && held?.guard?.lock !== fence.lock) {
         const bid = { ...fence, stamp: stamps.next() }
-        const shown = yield operation(target, { kind: 'bid', key, bid })
+        const shown = yield { ...operation(target, { kind: 'bid', key, bid }), looks: true }
         if (shown.kind !== 'row' && isPassing(shown, fence)) continue
         const still = shown.kind === 'row' ? refusedBy(shown, fence) : shown
         if (still !== undefined) return still

@@ -253,7 +253,8 @@ export class VersionedStore {
   }
 
   /**
-   * Keeps the token that a client shows for a row, unless the guard of the row refuses it.
+   * Keeps the token that a client shows for a row, unless the guard of the row refuses it. Rejects where the row is
+   * lost: the token alone in its place would say that it was never written.
    *
    * @returns the version in the store afterwards
    */
@@ -261,7 +262,7 @@ export class VersionedStore {
     let value: Uint8Array = NOTHING
     let stored: Uint8Array | undefined
     const changes = async (): Promise<readonly Change[]> => {
-      stored = await this.held(key)
+      stored = await this.storage.get(key)
       return []
     }
     // Who bids reads the row too: a write that is acknowledged with this batch must be in what is read.

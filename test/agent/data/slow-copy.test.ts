@@ -8,10 +8,12 @@ import { Mover } from '../../../src/rows/copying/mover.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
 import type { CopySight } from '../../../src/rows/node-sight.js'
 import { Pace } from '../../../src/rows/pace.js'
+import { ALL_ROWS } from '../../../src/rows/row.js'
+import { raised } from '../../../src/rows/store/bounds.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { token } from '../../ring/arbitrary.js'
 import { VirtualTime } from '../../virtual-time.js'
-import { MemoryWal, MOVE, rows, the } from './rig.js'
+import { MemoryWal, MOVE, row, rows, the } from './rig.js'
 
 const MIB = 1024 * 1024
 const HOUR = 3_600_000
@@ -157,4 +159,47 @@ test('from a source of a released build, which says nothing meanwhile, the copy 
 test('a range that goes around the end of the ring says how much of it is here', async () => {
   const { part } = await copied(false, [0n, -1n])
   expect(part).toBeCloseTo(0.75, 1)
+})
+
+test('a node that is killed between two sources takes no deleted row from the second', async () => {
+  const time = new VirtualTime()
+  const deleted = row('deleted', 5, 'on a disk of an earlier day')
+  const sourceOf = (name: string) => {
+    const storage = new MemoryStorage()
+    const versions = new VersionedStore(storage)
+    const pace = new Pace(0, time.clock())
+    return { versions, answers: new CopyAnswers({ storage, versions, sight: sightOf(name), pace }) }
+  }
+  const [whole, old] = [sourceOf('whole'), sourceOf('old')]
+  await whole.versions.bind([ALL_ROWS], raised({ promise: 10, floor: 10 }))
+  await old.versions.put(deleted)
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: (to, method, body) => (to === 'old' ? old : whole).answers.answer(method, body),
+    open: (to, method, body) =>
+      (to === 'old' ? old : whole).answers.stream(method, body, new Uint8Array()),
+    close: () => Promise.resolve(),
+  }
+  const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
+  const others = ['whole', 'old']
+  const range = { left: token(0n), right: token(0n) }
+  const quorums = [{ of: others, needed: 2 }]
+  const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]
+  const isCopied = async (journal: CopyJournal): Promise<boolean> => {
+    let isDone = false
+    const mover = new Mover({
+      ...{ storage, versions: new VersionedStore(storage), rpc, journal, time: time.clock() },
+      sight: { ...sightOf('d'), addressOf: (hostId) => hostId },
+      settings: { rate: 0, linkRate: 0, parallel: 1 },
+      copied: () => (isDone = true),
+    })
+    mover.begin({ move: MOVE, epoch: 5, tasks })
+    return time.until(() => isDone, time.now + 1000)
+  }
+  const last = await CopyJournal.open(wal)
+  const note = last.note.bind(last)
+  last.note = (leg, reached) => note(leg, reached).then(() => new Promise(() => undefined))
+  expect(await isCopied(last)).toBe(false)
+  expect(await isCopied(await CopyJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toBeUndefined()
 })
