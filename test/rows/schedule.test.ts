@@ -83,3 +83,15 @@ test('a clock that is two minutes behind does not have a node repeat the rounds 
   floor = now + MINUTE
   expect(rota.next(now)).toBeUndefined()
 })
+
+test.each([
+  [1, 8],
+  [16, 12],
+])('in a store that has grown %i times, a piece that fails is halved %i times', (size, times) => {
+  const rota = new RepairSchedule({ self: idOf('n1'), isPresent: () => true, floorOf: () => 0 })
+  rota.under(record, 0, 0)
+  const before = rota.pieces.length
+  rota.under(record, size, 0)
+  for (let round = 0; round < 30; round++) rota.failed(known(rota.pieces[0], 'a piece'), 0)
+  expect(rota.pieces.length - before).toBe(times)
+})

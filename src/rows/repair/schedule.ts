@@ -23,7 +23,8 @@ const AWAY: Millis = 3_600_000
 const SOON: Millis = 1000
 /**
  * How many times a piece is halved at most after rounds that broke off, in case it is too large for
- * one. The first failure halves nothing, for it may have been due to a new record.
+ * one: once more for each doubling of the store since the piece was cut. The first failure halves
+ * nothing, for it may have been due to a new record.
  */
 const HALVINGS = 8
 
@@ -78,6 +79,8 @@ export class RepairSchedule {
   private epoch = 0
   /** The latest time given to `under`. */
   private now: Millis = 0
+  /** The `size` given to `under` when the pieces were cut, and the latest one; at least 1. */
+  private readonly sizes = { cut: 1, latest: 1 }
   /** Bounded by the pieces that the node keeps. */
   private turns: readonly Turn[] = []
   /** When each replica last took part in a whole round; bounded by the members of the ring over time. */
@@ -95,7 +98,9 @@ export class RepairSchedule {
   under(record: RingRecord, size: number, now: Millis): void {
     if (now < this.now) this.setBack(this.now - now)
     this.now = now
+    this.sizes.latest = Math.max(1, size)
     if (record.epoch === this.epoch) return
+    this.sizes.cut = this.sizes.latest
     const before = new Map(this.turns.map((turn) => [nameOf(turn.piece), turn]))
     this.epoch = record.epoch
     this.turns = piecesOf(record, this.duty.self, size).map((piece) => {
@@ -184,7 +189,8 @@ export class RepairSchedule {
     const { failedAt } = turn
     turn.failedAt = now
     turn.notBefore = now + SOON * (1 + turn.failures++)
-    if (turn.failures < 2 || turn.halved >= HALVINGS) return
+    const growth = Math.max(1, this.sizes.latest / this.sizes.cut)
+    if (turn.failures < 2 || 1 << turn.halved >= (1 << HALVINGS) * growth) return
     if (refused.some((hostId) => (this.answers.get(hostId) ?? 0) < failedAt)) return
     const halves = partsOf(piece.range, 2).map((range) => {
       return { ...turn, piece: { ...piece, range }, halved: turn.halved + 1 }
