@@ -187,3 +187,15 @@ test('a node that two wrong clocks outvoted goes by its own again once both have
   expect(viewOf(world, right).clocks).toEqual([])
   expect(tales(world, 'clock.agrees').at(-1)).toMatchObject({ by: right.name })
 })
+
+test('a node that stood still takes the times in the messages that waited for no clocks (seed 1)', () => {
+  const { world, hosts } = formed(3, { seed: 1 })
+  const [stalled, wrong] = [nth(hosts, 1), nth(hosts, 2)]
+  world.stall(stalled, 100_000)
+  world.run(110_000)
+  expect(tales(world, 'clock.differs')).toEqual([])
+  expect(known(stalled.node, 'it runs').time(world.now)).toBe(wrong.node?.time(world.now))
+  world.setClock(wrong, -100_000)
+  world.run(10_000)
+  expect(named(world, stalled)).toEqual([expect.stringContaining('the clock of n3')])
+})

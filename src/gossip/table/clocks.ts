@@ -26,6 +26,8 @@ const TOLD_EVERY = 16
 /** After its clock was set by STEP or more a node tells the time with every ping, for so long. */
 const TOLD_ANEW: Millis = 30_000
 const STEP: Millis = 500
+/** A process that stood still has read the messages that waited for it after so long. */
+const BACKLOG: Millis = 5000
 
 interface Clock {
   readonly identity: Identity
@@ -62,6 +64,8 @@ export class Clocks {
   private correction: Millis = 0
   /** Until then every ping tells the time. */
   private anewUntil: Millis = 0
+  /** Until then a message may have waited for so long that the clock of its sender seems to be behind. */
+  private staleUntil: Millis = -Infinity
   private ownDiffers = false
   private doubt: Doubt | undefined
   /** No clock differs from the own one: one more that agrees changes nothing. */
@@ -110,7 +114,7 @@ export class Clocks {
     self: Identity,
   ): void {
     const { now, clocks } = this
-    if (identity.hostId === self.hostId) return
+    if (identity.hostId === self.hostId || now < this.staleUntil) return
     const known = clocks.get(identity.hostId)
     // A restart may have changed the clock.
     const before = known?.identity.tag === identity.tag ? known : undefined
@@ -139,6 +143,11 @@ export class Clocks {
    */
   alone(self: Identity): void {
     if (!this.allAgree) this.compare(self)
+  }
+
+  /** This process stood still: after a long time, the messages that came meanwhile do not tell the time. */
+  shift(by: Millis): void {
+    this.staleUntil = by > CLOCK_DIFFERS / 2 ? this.now + BACKLOG : this.staleUntil + by
   }
 
   /** The own clock was set. */
