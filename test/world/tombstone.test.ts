@@ -1,6 +1,7 @@
 /** The memory of who left: kept until it is old and all have it, and it brings nobody back. */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
+import { keys, numberBytes } from '../../src/gossip/table/durable.js'
 import { inflict } from '../../simulations/fault.js'
 import type { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
@@ -197,6 +198,20 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
     world.run(3000)
     expect(apart(world, 20_000)).toBe(0)
     expect(seenBy(world, world.live, leaver)).toEqual(['left', 'left', 'left', 'left'])
+  })
+
+  test('when one stored it by a clock that was behind, and restarts with the right time (seed 17)', () => {
+    const { world, others, leaver } = waiting(17)
+    const behind = nth(others, 1)
+    world.setClock(behind, -2 * LONG)
+    world.tell(leaver, { kind: 'leave' })
+    world.run(5000)
+    world.crash(behind)
+    world.setClock(behind, 0)
+    behind.disk.set(keys.seen, numberBytes(known(nth(others, 0).node, 'it runs').time(world.now)))
+    world.start(behind)
+    world.run(10_000)
+    expect(apart(world, 10_000)).toBe(0)
   })
 
   test('when one hears of it only after a long partition (seed 16)', () => {

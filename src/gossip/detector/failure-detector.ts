@@ -304,6 +304,9 @@ const ISOLATED_WAIT: Millis = 500
  */
 const [ELDERS_TOLD, NEW_FOR] = [128, 60_000]
 
+/** Two nodes may differ by so much on the age of a tombstone: it is told in whole seconds, and messages take time. */
+const AGES_APART: Millis = 10_000
+
 export class FailureDetector {
   private readonly settings: FailureDetectorSettings
   private readonly parts: FailureDetectorParts
@@ -655,7 +658,20 @@ export class FailureDetector {
       this.bury(row, state, now, now - told.age * 1000)
       return this.parts.rumors.spread(row, NEWS.introduction) // The age goes along.
     }
+    if (state === 'left' && this.members.isRetired(row)) return this.hearAge(row, told.age, now)
     this.hear({ kind: 'claim', about: held.tag, state, incarnation, accusers: [] }, now)
+  }
+
+  /**
+   * Another node tells the age of a tombstone that is retired here. If it is younger there, a clock was wrong, and the
+   * two tables would differ until it is retired there too. The lower age counts, for that drops nothing early.
+   * @param age in seconds
+   */
+  private hearAge(row: RowNumber, age: number, now: Millis): void {
+    if (age * 1000 + AGES_APART >= this.settings.tombstoneFloor) return
+    const since = now - age * 1000
+    this.parts.roster.redate(row, since, now)
+    this.parts.tombstones.expect(since, now)
   }
 
   private meetNew(told: MemberIntroduction, firstHand: boolean, now: Millis): void {

@@ -186,6 +186,13 @@ export class Roster {
     this.say(row, state, [])
   }
 
+  /** The member left at a later time than was held: its tombstone takes part in comparisons again. */
+  redate(row: RowNumber, since: Millis, now: Millis): void {
+    this.members.set(row, 'left', this.members.incarnation(row), now)
+    this.members.backdate(row, since)
+    this.remember(row, now)
+  }
+
   /** Drops a tombstone that is old enough and that every member has. */
   forget(row: RowNumber, now: Millis): void {
     this.parts.store.forget(this.members.identity(row).hostId, now)
