@@ -3,6 +3,7 @@
  * news of one member merges, and that what is written never passes the room there is.
  */
 import { describe, expect, test } from '@jest/globals'
+import { serialize } from 'node:v8'
 import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
 import { NEWS, Rumors, type News } from '../../src/gossip/dissemination/rumors.js'
@@ -39,6 +40,15 @@ describe('a rumor', () => {
       while (rumors.pending) count += told(rumors, 10, present).length
       expect(count).toBe(times)
     }
+  })
+
+  test('leaves nothing behind where there is always more news than room', () => {
+    const rumors = new Rumors(4)
+    for (let sent = 0; sent < 1000; sent++) {
+      for (let row = 1; row <= 10; row++) rumors.spread(row, NEWS.facts)
+      told(rumors, 2)
+    }
+    expect(serialize(rumors).length).toBeLessThan(1500)
   })
 
   test('is told from the start when there is news again', () => {

@@ -41,6 +41,9 @@ const URGENT_ROUNDS = 2
 /** Rumors that may fail to fit before a datagram counts as full. */
 const MISFITS_MAX = 4
 
+/** Entries that a level may have beyond twice the rumors, before those that moved on are taken out. */
+const OUTDATED_MAX = 256
+
 export class Rumors {
   private readonly retransmits: number
   /** Bounded by the rows of the member table: one each. */
@@ -157,8 +160,13 @@ export class Rumors {
     return this.levels[sends] ?? []
   }
 
+  /** While there is more news than room, `fill` never comes to the higher levels, nor to what is outdated there. */
   private trim(): void {
     if (this.news.size === 0) this.levels = []
+    for (const [sends, level] of this.levels.entries()) {
+      if (level.length <= 2 * this.news.size + OUTDATED_MAX) continue
+      this.levels[sends] = [...new Set(level)].filter((row) => this.news.get(row)?.sends === sends)
+    }
   }
 }
 
