@@ -37,7 +37,7 @@ export interface RecorderOptions {
 
 /** Steps are encoded so long after the first of them. */
 const REST = 100
-/** Steps encoded in one turn of the event loop: about a millisecond. */
+/** Steps encoded in one turn of the event loop, about a millisecond, beside twice as many as that turn has added. */
 const BATCH = 32
 /** Steps that may wait to be encoded. */
 const WAITING_MAX = 50_000
@@ -80,7 +80,8 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   }
 
   command(command: NodeCommand, now: Millis): Effects {
-    return this.keep({ kind: 'command', command }, now, () => this.node.command(command, now))
+    const step = (): Effects => this.node.command(command, now)
+    return this.keep({ kind: 'command', command: withOwnBytes(command) }, now, step)
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
@@ -159,16 +160,19 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   private remember(step: Waiting): void {
     this.waiting.push(step)
     if (this.waiting.length > WAITING_MAX) return this.stop('this process is too busy')
-    this.timer ??= this.later(REST)
+    this.timer ??= this.later(REST, () => this.work(BATCH))
   }
 
-  private later(pause: Millis): NodeJS.Timeout {
-    return setTimeout(() => this.attempt(() => this.work()), pause).unref()
+  private later(pause: Millis, work: () => void): NodeJS.Timeout {
+    return setTimeout(() => this.attempt(work), pause).unref()
   }
 
-  private work(): void {
-    this.encode(BATCH)
-    this.timer = this.waiting.length > 0 ? this.later(0) : undefined
+  /** Each turn leaves fewer steps than the last, however busy the agent is: a segment can only end when none waits. */
+  private work(most: number): void {
+    this.encode(most)
+    const left = this.waiting.length
+    const goOn = (): void => this.work(BATCH + 2 * (this.waiting.length - left))
+    this.timer = left > 0 ? this.later(0, goOn) : undefined
     if (this.timer === undefined && this.segmentSize >= this.segmentEnd) this.turn()
   }
 
@@ -217,6 +221,12 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     this.segmentEnd = Math.max(this.options.segmentBytes, 2 * snapshot.length)
     files.segment(head, snapshot)
   }
+}
+
+/** A program may write its next fact into the same bytes before the step is encoded. */
+function withOwnBytes(command: NodeCommand): NodeCommand {
+  if (command.kind !== 'publish' || !(command.value instanceof Uint8Array)) return command
+  return { ...command, value: new Uint8Array(command.value) }
 }
 
 export interface Opening {

@@ -132,11 +132,11 @@ export class SegmentReader {
     const start = this.bytes.length - from.left
     const end = start + (size === 0 ? HASH_BYTES : size)
     if (from.failed) return { kind: this.bytes.length - this.offset < 8 ? 'cut' : 'damaged' }
-    if (end + 4 > this.bytes.length) return { kind: 'cut' }
+    if (end + 4 > this.bytes.length) return { kind: this.hasEnd() ? 'damaged' : 'cut' }
     const content = this.bytes.subarray(start, end)
     const sealed = this.isSealed(this.offset, end)
     this.offset = end + 4
-    if (!sealed) return { kind: this.restIsEmpty() ? 'cut' : 'damaged' }
+    if (!sealed) return { kind: this.isEmptyFrom(this.offset - 1) ? 'cut' : 'damaged' }
     if (size > 0) return { kind: 'step', bytes: content }
     return this.offset < this.bytes.length ? { kind: 'damaged' } : { kind: 'end', hash: content }
   }
@@ -147,7 +147,14 @@ export class SegmentReader {
   }
 
   /** A crash of the whole machine may leave zeros where bytes were still to come. */
-  private restIsEmpty(): boolean {
-    return this.bytes.subarray(this.offset).every((byte) => byte === 0)
+  private isEmptyFrom(offset: number): boolean {
+    return this.bytes.subarray(offset).every((byte) => byte === 0)
+  }
+
+  /** Whether the last bytes are an orderly end: then nothing was cut off, whatever the length of a piece says. */
+  private hasEnd(): boolean {
+    const end = this.bytes.length - 4
+    const start = end - HASH_BYTES - 1
+    return this.bytes[start] === 0 && this.isSealed(start, end)
   }
 }

@@ -144,6 +144,27 @@ describe('a recording', () => {
     }
   })
 
+  test('keeps up with an agent that takes many steps in each turn of the event loop', async () => {
+    const { recorder, now } = await recorded(1, 100, 1)
+    const before = recorder.steps
+    for (let turn = 0; turn < 150; turn++) {
+      for (let step = 0; step < 40; step++) recorder.wake(now)
+      jest.advanceTimersToNextTimer()
+    }
+    expect(recorder.steps - before).toBe(150 * 40)
+    await recorder.close()
+    expect(await numbersOf(path)).not.toEqual([])
+  })
+
+  test('has a fact as it was published, though the program writes the next into the same bytes', async () => {
+    const pair = await recorded(Infinity, 100, 1)
+    const value = Buffer.alloc(1)
+    for (const next of [1, 2])
+      pair.command(0, { kind: 'publish', key: 'k', value: value.fill(next) })
+    await pair.recorder.close()
+    expect(replayOf(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'whole' } })
+  })
+
   test('of a former run is kept as one more segment', async () => {
     await (await recorded()).recorder.close()
     const former = readFileSync(path)
@@ -203,6 +224,18 @@ describe('a file that cannot be replayed', () => {
     const inside = replayOf(changed(bytes.length - 3000)).replay
     expect(inside.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
     expect(inside.steps).toBeGreaterThan(50)
+  })
+
+  test('is not taken for one that a crash cut off, where a length or its end is damaged', async () => {
+    await (await recorded(Infinity, 100, 1)).recorder.close()
+    const bytes = readFileSync(path)
+    const recording = Recording.open(bytes, 'n1.rec', release())
+    const first = recording.next()
+    if (first.kind !== 'step') throw new Error(first.kind)
+    for (const place of [bytes.indexOf(first.bytes) - 1, bytes.length - 4]) {
+      const changed = Buffer.from(bytes).fill(0xff, place, place + 4)
+      expect(replayOf(changed).replay.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
+    }
   })
 
   test('is refused before a short one takes much memory', () => {
