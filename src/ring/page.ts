@@ -18,13 +18,15 @@ export function summaryOf(plan: Plan, sizes?: Sizes): string {
   const { imbalance, moved, after } = plan
   const now = `The fullest node holds ${imbalance.after.toFixed(3)} times its rack's mean`
   const even = `${now} (${imbalance.before.toFixed(3)} before).`
-  if (plan.transfers.length === 0) return `Nothing moves. ${even}`
+  const ranges = plan.transfers.length + plan.refills.length
+  if (ranges === 0) return `Nothing moves. ${even}`
   const part = percent(moved / Math.max(after.width, 1))
   const bytes =
     sizes === undefined
       ? ''
       : `, ${formatBytes(moved * sizes.data)}, about ${formatSeconds(secondsOf(plan, sizes))}`
-  return `${part} of all data moves${bytes}, in ${plan.transfers.length} ranges. ${even}`
+  const why = plan.refills.length === 0 ? '' : ': replicas that stay copy what they may have missed'
+  return `${part} of all data moves${bytes}, in ${ranges} ranges${why}. ${even}`
 }
 
 /** The duration in seconds. All nodes copy at once, so it is that of the node that receives the most. */

@@ -8,7 +8,7 @@ import type { NodePlan, Plan } from './plan.js'
 import { formatRange, shareOf, type Range } from './range.js'
 import { describeReplication } from './replication.js'
 import { box, element, percent, text, title, type Attributes } from './svg.js'
-import { MIN_TOKEN, shareBetween } from './token.js'
+import { compareTokens, MIN_TOKEN, shareBetween } from './token.js'
 import type { Transfer } from './transfer.js'
 
 /** The width of the whole picture, in pixels. */
@@ -122,9 +122,9 @@ function middle({ before, after, moved, imbalance }: Plan): string[] {
   })
 }
 
-function keyOf({ transfers }: Plan): string[] {
+function keyOf({ flows }: Plan): string[] {
   const inner = 'Inner band: the owner of each range.'
-  if (transfers.length === 0) return [`${inner} Nothing is copied.`]
+  if (flows.length === 0) return [`${inner} Nothing is copied.`]
   return [inner, 'Outer bands: ranges that are copied, in the colour of who receives them.']
 }
 
@@ -152,8 +152,14 @@ function bands(plan: Plan, colours: Colours): string {
     circle(laneAt(0), LANE, { class: 'rest' }),
     ...owners(plan.after, colours),
     ...ticks(plan.after),
-    ...received(plan.transfers, colours),
+    ...received(copiesOf(plan), colours),
   ])
+}
+
+/** All copies in the order of their ranges, in which they are given their bands. */
+function copiesOf({ transfers, refills }: Plan): readonly Transfer[] {
+  if (refills.length === 0) return transfers
+  return [...transfers, ...refills].sort((a, b) => compareTokens(a.range.right, b.range.right))
 }
 
 function owners({ ring }: Placement, colours: Colours): string[] {

@@ -6,10 +6,11 @@ import type { Member } from './member.js'
 import { imbalanceOf, ownershipOf } from './ownership.js'
 import { Placement } from './placement.js'
 import { rebalance } from './rebalance.js'
+import { areTooFewLeft, refillsIn } from './refill.js'
 import type { Factor, Replication } from './replication.js'
 import { MOST_MEMBERS, Ring } from './ring.js'
 import type { Topology } from './topology.js'
-import { movedShare, transfer, type Transfer } from './transfer.js'
+import { differences, movedShare, transfer, type Transfer } from './transfer.js'
 import { warningsOf, type Warning } from './warnings.js'
 
 export type WhatIf =
@@ -52,8 +53,11 @@ export interface Plan {
   readonly after: Placement
   /** In order of datacenter, rack and name. */
   readonly nodes: readonly NodePlan[]
+  /** The copies to new replicas. */
   readonly transfers: readonly Transfer[]
-  /** Largest first. */
+  /** The copies to replicas that keep their range, where others leave it: they take what they may have missed. */
+  readonly refills: readonly Transfer[]
+  /** Of both kinds of copies, as all figures of a plan; largest first. */
   readonly flows: readonly Flow[]
   /** The data that is copied, as a share of the ring: 1 is one copy of everything. */
   readonly moved: number
@@ -94,17 +98,31 @@ export function planChange(
 /** The plan that leads from one placement to another. @param isRebalanced see `warningsOf` */
 export function compare(before: Placement, after: Placement, isRebalanced = false): Plan {
   const transfers = transfer(before, after)
-  const flows = flowsOf(transfers)
+  const refills = refillsBetween(before, after)
+  const copies = [...transfers, ...refills]
+  const flows = flowsOf(copies)
   return {
     before,
     after,
     nodes: nodesOf(before, after, flows),
     transfers,
+    refills,
     flows,
-    moved: movedShare(transfers),
+    moved: movedShare(copies),
     imbalance: { before: imbalanceOf(before), after: imbalanceOf(after) },
     warnings: warningsOf(after, isRebalanced),
   }
+}
+
+/** A refill has no single source: it merges the other old replicas, of which those in its datacenter come first. */
+function refillsBetween(before: Placement, after: Placement): Transfer[] {
+  if (!areTooFewLeft(before, after)) return []
+  return refillsIn(differences(before, after)).map(({ range, target, olds, share }) => {
+    const { id, dc } = target
+    const near = olds.filter((old) => old.dc === dc && old.id !== id)
+    const far = olds.filter((old) => old.dc !== dc && old.id !== id)
+    return { range, target, source: undefined, others: [...near, ...far], dc, share }
+  })
 }
 
 interface State {

@@ -101,6 +101,20 @@ describe('plan', () => {
     expect(await plan('change', ...changes)).toMatch(/^n1 leaves, m2 replaces n2, 2 copies in dc1,/)
   })
 
+  test('change counts what the replicas that stay copy before there are fewer', async () => {
+    const fewer = ['--rf', 'dc1=2', '--data', '1GiB']
+    expect(await plan('change', ...fewer)).toMatch(/^2 copies in dc1\. .* data moves, 2(\.0+)? GiB/)
+    const json: unknown = JSON.parse(await plan('change', ...fewer, '--svg', 'few.svg', '--json'))
+    expect(json).toMatchObject({
+      moved: expect.closeTo(2),
+      transfers: [],
+      refills: expect.arrayContaining([expect.objectContaining({ from: null, to: 'n1' })]),
+    })
+    expect(await readFile(join(folder, 'few.svg'), 'utf8')).not.toMatch(
+      /nothing (moves|is copied)/i,
+    )
+  })
+
   test.each([
     [['change'], /nothing is to change/],
     [['change', '--remove', 'n9'], /there is no node n9, did you mean n1\?$/],

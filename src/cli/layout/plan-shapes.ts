@@ -4,6 +4,7 @@ import type { Placement } from '../../ring/placement.js'
 import { holdingsOf, type Plan } from '../../ring/plan.js'
 import { factorText } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
+import type { Transfer } from '../../ring/transfer.js'
 
 export interface RangeRow {
   readonly token: string
@@ -59,16 +60,21 @@ export function changeJson(plan: Plan, sizes?: Sizes): object {
       ranges,
       ...bytes(share),
     })),
-    transfers: plan.transfers.map(({ range, source, others, target, dc, share }) => ({
-      left: formatToken(range.left),
-      right: formatToken(range.right),
-      from: source?.id ?? null,
-      others: others.map(({ id }) => id),
-      to: target.id,
-      dc,
-      share,
-    })),
+    transfers: plan.transfers.map(transferJson),
+    refills: plan.refills.map(transferJson),
     warnings,
+  }
+}
+
+function transferJson({ range, source, others, target, dc, share }: Transfer): object {
+  return {
+    left: formatToken(range.left),
+    right: formatToken(range.right),
+    from: source?.id ?? null,
+    others: others.map(({ id }) => id),
+    to: target.id,
+    dc,
+    share,
   }
 }
 
