@@ -268,10 +268,7 @@ function backFrom(
         const what = `${calledBeside(other, each)} takes the place of ${each.name} once it may join`
         return [{ do: 'wait' as const, for: what }]
       }
-      const { address } = members.find(({ hostId }) => hostId === each.hostId) ?? each
-      return memberOf(record, other.hostId) !== undefined && other.address !== address
-        ? besideNamesake(record, each, lacking)
-        : withoutDisk(record, each, other, lacking)
+      return withoutDisk(record, each, other, lacking)
     }),
     ...(lacking === 'voters' && anew.size > 0 ? [FROZEN] : []),
     ...recoverySteps(record, others, lacking),
@@ -286,8 +283,9 @@ function calledBeside({ name, address }: MemberView, former: RecordMember): stri
 const FROZEN: AdvisedStep = { do: 'read', section: 'ring.frozen', when: 'disk gone' }
 
 /**
- * A living agent at the address of a member that is down, or with its name and met since then, or that asks for its place.
- * A member of another name is none: addresses are handed out again.
+ * A living agent at the address of a member that is down, or a newcomer with its name, or one that asks for its place.
+ * A member of another name is none, since addresses are handed out again; nor is a member at another address, since agents on
+ * one host have the same name by default.
  */
 function successorOf(
   record: RingRecord,
@@ -297,13 +295,12 @@ function successorOf(
   const old = members.find(({ hostId }) => hostId === former.hostId)
   if (old === undefined) return undefined
   return members.find((each) => {
-    const { hostId, liveness, gone, address, name, since } = each
+    const { hostId, liveness, gone, address, name } = each
     if (liveness === 'down' || gone !== null) return false
-    // A newcomer has met the former one after itself.
     const isOutside = memberOf(record, hostId) === undefined
     const isHere = address === old.address
     return (
-      (name === old.name ? isHere || isOutside || since >= old.since : isHere && isOutside) ||
+      (name === old.name ? isHere || isOutside : isHere && isOutside) ||
       findingsIn(each).some(({ steps }) => steps.some((step) => isReplacing(step, former)))
     )
   })
@@ -313,18 +310,6 @@ function successorOf(
 function isReplacing(step: AdvisedStep, { name, hostId }: RecordMember): boolean {
   const [, command = '', node = ''] = step.do === 'run' ? step.argv : []
   return command === 'replace' && [name, hostId].includes(node)
-}
-
-/**
- * A member beside another one of its name at another address. That may be the same agent without its disk, or a second
- * one on its host, whose name both have by default: only the operator knows.
- */
-function besideNamesake(record: RingRecord, old: RecordMember, lacking: Lacking): AdvisedStep[] {
-  const node = calledIn(record, old)
-  const start: AdvisedStep = { do: 'start', nodes: [node] }
-  if (lacking === 'voters') return [start]
-  const argv = removing(record, [old], lacking)
-  return [start, { do: 'run', argv, when: 'disk gone', loses: [node] }]
 }
 
 /** A member whose agent runs again as another node: to start it is would only add one more. */

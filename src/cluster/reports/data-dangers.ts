@@ -9,7 +9,7 @@ import { eachLacking, placed, type Placement } from '../../ring/placement.js'
 import { DEFAULT_BAR } from '../../ring/rebalance.js'
 import { settingsIn } from '../cluster-settings.js'
 import type { Away } from './away.js'
-import type { Finding } from './finding.js'
+import type { Finding, Symptom } from './finding.js'
 import { mending } from './renewing.js'
 import { missedIn } from './missed-fact.js'
 import { placementsOf } from '../plan/footprint.js'
@@ -24,7 +24,7 @@ export function dataDangers(
   away: Away,
   view: GossipView,
   now: number,
-): Finding[] {
+): Symptom[] {
   return [
     ...copies(record, away),
     ...incomplete(record, away, view, now),
@@ -109,7 +109,7 @@ function incomplete(
   { down, steps }: Away,
   view: GossipView,
   now: number,
-): Finding[] {
+): Symptom[] {
   return missedIn(view, now, record).flatMap(({ hostId, from, away }) => {
     const member = memberOf(record, hostId)
     if (member === undefined) return []
@@ -127,7 +127,7 @@ function incomplete(
     // Nothing comes by itself to a node that is down.
     const advice =
       down.has(hostId) && steps.length > 0 ? advise(...steps) : advise(filled, COMPARED)
-    return { code: 'replica.behind', node, grave: false, what, ...advice }
+    return { code: 'replica.behind', node, hostId, grave: false, what, ...advice }
   })
 }
 

@@ -20,7 +20,7 @@ import {
 import { type Away, awayFrom } from './away.js'
 import { dataDangers } from './data-dangers.js'
 import { encryptionFindings } from './encryption-findings.js'
-import type { Finding } from './finding.js'
+import type { Finding, Symptom } from './finding.js'
 import { muteOnLocks, toldBy } from './findings-fact.js'
 import { DIGITS_SHOWN, ringMissing, seedForeign } from './no-ring.js'
 import { OLD_DISKS } from './lacking.js'
@@ -45,7 +45,8 @@ export function diagnose(view: GossipView, ring: RingView, now: number): Finding
   const record = ring.current?.record
   const away = record && awayFrom(record, view, ring)
   const told = view.members.flatMap((member) =>
-    toldBy(member).map((each) => {
+    toldBy(member).map((finding): Symptom<string> => {
+      const each = { ...finding, hostId: member.hostId }
       if (record === undefined || away === undefined) return each
       if (OLD_DISKS.includes(each.code))
         return { ...each, ...advise(...renewing(record, away, member.hostId)) }
@@ -62,7 +63,7 @@ export function diagnose(view: GossipView, ring: RingView, now: number): Finding
     ...told.filter(({ code }) => code !== RESTING),
     ...told.filter(({ code }) => code === RESTING).slice(0, 1),
   ])
-  return found.map((each) => ({ ...each, ...typedHere(each, view) }))
+  return found.map(({ hostId: _, ...each }) => ({ ...each, ...typedHere(each, view) }))
 }
 
 /** What a node tells of itself stays in its own words. */
@@ -96,7 +97,7 @@ function seenFrom(
   ring: RingView,
   { record, away }: Seen,
   now: number,
-): Finding[] {
+): Symptom[] {
   const { current } = ring
   // All else would be judged by a record that the ring has left behind.
   if (current === null || ring.outgrown !== null) return programTooOld(ring)
@@ -183,12 +184,13 @@ function nodeDown(record: RingRecord, { down, steps }: Away): Finding[] {
 }
 
 /** Present nodes that hold an earlier record than this one. */
-function nodeBehind({ record, digest }: EncodedRecord, ring: RingView): Finding[] {
+function nodeBehind({ record, digest }: EncodedRecord, ring: RingView): Symptom[] {
   return ring.peers
     .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
     .filter(({ epoch }) => epoch < record.epoch)
     .map(({ hostId, epoch }) => ({
       code: 'node.behind',
+      hostId,
       node: nameIn(record, hostId),
       grave: false,
       what: `${nameIn(record, hostId)} holds epoch ${epoch}, the ring is at ${record.epoch}`,
@@ -416,11 +418,12 @@ function dataMixed(view: GossipView, record: RingRecord, away: Away): Finding[] 
 
 // ---- Enough voters on the ring and on the locks ----
 
-function voterMute(record: RingRecord, away: Away): Finding[] {
+function voterMute(record: RingRecord, away: Away): Symptom[] {
   return votersOf(record)
     .filter(({ hostId }) => away.outdated.has(hostId))
     .map(({ name: node, hostId }) => ({
       code: 'voter.mute',
+      hostId,
       node,
       grave: true,
       what: `${node} does not vote, and serves no rows: its disk is an old copy, or fails`,
@@ -529,13 +532,14 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
 const KEYS: readonly string[] = ['encryption.partial', 'key.rotation', 'udp.blocked']
 
 /** The findings that no other one explains, those about different keys first: such nodes seem down to each other. */
-function withoutEffects(found: readonly Finding<string>[]): Finding<string>[] {
+function withoutEffects(found: readonly Symptom<string>[]): Symptom<string>[] {
   const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
   const isApart = found.some(isCause)
-  const left = found.filter(({ code, node }) => {
+  const left = found.filter(({ code, hostId }) => {
     if (isApart && KEYS.includes(code)) return false
     return !found.some(
-      (other) => node !== undefined && other.node === node && EFFECTS[other.code]?.includes(code),
+      (other) =>
+        hostId !== undefined && other.hostId === hostId && EFFECTS[other.code]?.includes(code),
     )
   })
   return [...left.filter(isCause), ...left.filter((each) => !isCause(each))]

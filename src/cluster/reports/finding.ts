@@ -3,6 +3,7 @@
  * never changes its meaning. The section of each in docs/runbook.md begins with the same words.
  */
 import type { Advice } from '../../base/advice.js'
+import type { HostId } from '../../gossip/identity.js'
 
 export const FINDINGS = {
   'bind.loopback': 'an agent listens on loopback, and its seeds are on other hosts',
@@ -85,6 +86,11 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
   readonly grave: boolean
   /** One sentence, with the evidence. */
   readonly what: string
+}
+
+/** A finding while the doctor looks for its cause among the others. Several nodes may have one name. */
+export interface Symptom<Code extends string = FindingCode> extends Finding<Code> {
+  readonly hostId?: HostId
 }
 
 /** The advice of `rows.lost` and `state.lost`. */

@@ -59,15 +59,24 @@ export function missedIn(
   now: number,
   record?: RingRecord,
 ): { readonly hostId: HostId; readonly from: number; readonly away: number }[] {
-  const told = members.flatMap(({ hostId, gone, facts }) => {
+  const told = members.flatMap(({ hostId, gone, liveness, facts }) => {
     const value = facts.find(({ key }) => key === MISSED_FACT)?.value
     const isOut = gone !== null && (record && memberOf(record, hostId)) === undefined
-    return isOut || value === undefined ? [] : readMissed(value)
+    if (isOut || value === undefined) return []
+    return readMissed(value).map(({ since, away, ...each }) => {
+      // A coordinator that is down cannot tell that the replica is back.
+      const back = liveness === 'down' ? upSince(members, each.hostId) : 0
+      const end = back > since ? back : now
+      return { ...each, away: away + (since > 0 ? Math.max(0, end - since) : 0), since: 0 }
+    })
   })
-  return together(
-    told.map(({ since, away, ...each }) => {
-      return { ...each, away: away + (since > 0 ? Math.max(0, now - since) : 0), since: 0 }
-    }),
+  return together(told)
+}
+
+/** @returns 0 for a member that is down or unknown */
+function upSince(members: GossipView['members'], wanted: HostId): number {
+  return (
+    members.find(({ hostId, liveness }) => hostId === wanted && liveness !== 'down')?.since ?? 0
   )
 }
 
