@@ -174,7 +174,8 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     await checkAlone(configuration, opened, address, bound, wires)
     const self = nodeOf(configuration, opened, address)
     speaker.name = self.name
-    speaker.hostId = self.hostId
+    // A node that keeps nothing may go on under another host id.
+    Object.defineProperty(speaker, 'hostId', { get: () => self.node.self })
     const recorder = await recorderOf(configuration, self, log)
     undo.push(() => recorder?.close())
     const data = await dataOf(configuration, self, opened, wires, address, log, options.storage)

@@ -69,6 +69,21 @@ test('a program is told which copies come and go', async () => {
       : {},
   )) as [ProgramChannel, ProgramChannel]
   await until(() => seen.length === 2)
+  const [first, ...others] = started() as readonly [Agent, ...Agent[]]
+  const brief = others.map((agent) => agent.channel('brief'))
+  const waiting = first.channel('brief')
+  await until(() => waiting.others.length === brief.length)
+  waiting.close()
+  // Nothing is told after it has closed the channel.
+  let told = 0
+  const once = first.channel('brief', {
+    joined: () => {
+      told++
+      once.close()
+    },
+  })
+  await until(() => told > 0)
+  expect(told).toBe(1)
   b.close()
   await until(() => seen.length === 3)
   await started()[2]?.stop('drain')

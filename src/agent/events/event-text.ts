@@ -1,8 +1,10 @@
 /** An event in words that a person reads: what happened to whom, then the details that matter. */
 import type { Announcement, Detail } from './saying.js'
 
-export function eventText(said: Announcement): string {
-  const about = said.node === said.agent ? '' : ` ${said.node} (${said.hostId.slice(0, 8)})`
+/** @param own the host id of the agent that says it: another node may have its name, as the one that it replaces */
+export function eventText(said: Announcement, own: string = said.hostId): string {
+  const isOwn = said.node === said.agent && said.hostId === own
+  const about = isOwn ? '' : ` ${said.node} (${said.hostId.slice(0, 8)})`
   const details = Object.entries(said.details)
     // The reason has them as text.
     .filter(([key]) => key !== 'steps')

@@ -106,11 +106,7 @@ export class LineSink {
 /** A descriptor is written to directly: its stream would end with the first error. */
 export function outletOf(stream: NodeJS.WritableStream): Outlet {
   if (!('fd' in stream) || typeof stream.fd !== 'number') return throughStream(stream)
-  return descriptorOutlet(stream.fd)
-}
-
-/** @param given stays open when the outlet is closed */
-export function descriptorOutlet(given: number): Outlet {
+  const given = stream.fd
   const fd = withoutWaiting(given)
   return {
     give: (bytes) => {

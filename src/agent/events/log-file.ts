@@ -5,6 +5,7 @@
  */
 import {
   closeSync,
+  constants,
   fstatSync,
   lstatSync,
   openSync,
@@ -13,10 +14,10 @@ import {
   statSync,
   writeSync,
 } from 'node:fs'
-import { errorText } from '../../base/thrown.js'
+import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
-import { descriptorOutlet, type Outlet } from './line-sink.js'
+import type { Outlet } from './line-sink.js'
 
 /** A log in a file, and when the next file begins. */
 export interface LogFile {
@@ -33,10 +34,15 @@ const DAY = 86_400_000
 /** From a Monday to the first of January 1970. With this a file of seven days begins on a Monday. */
 const MONDAY = 3
 
+const { O_APPEND, O_NOCTTY, O_NONBLOCK, O_WRONLY } = constants
+/** Else the opening of a pipe would wait for a reader, and so would each write. */
+const WITHOUT_WAITING = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY
+
 /** @throws {OperatorError} log.unwritable */
 export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
-  let fd = openFile(given)
-  if (!fstatSync(fd).isFile()) return pipeOutlet(fd)
+  const opened = openFile(given)
+  if (opened === undefined || !fstatSync(opened).isFile()) return pipeOutlet(given, opened)
+  let fd = opened
   // A link stays as it is, be it one to another disk or /dev/stdout.
   const path = lstatSync(given).isSymbolicLink() ? realpathSync(given) : given
   const periodOf = (time: number): number => Math.floor((time / DAY + MONDAY) / days)
@@ -73,14 +79,25 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
   }
 }
 
-/** A pipe or a terminal is never put aside, and nobody waits for its reader. */
-function pipeOutlet(fd: number): Outlet {
-  const outlet = descriptorOutlet(fd)
+/**
+ * A pipe or a terminal is never put aside, and nobody waits for its reader.
+ *
+ * @param opened undefined for a pipe that has had no reader yet
+ */
+function pipeOutlet(path: string, opened: number | undefined): Outlet {
+  let fd = opened
   return {
-    ...outlet,
+    give: (bytes) => {
+      try {
+        fd ??= openSync(path, WITHOUT_WAITING)
+        return writeSync(fd, bytes)
+      } catch {
+        // No reader, or no room in the pipe: both may be over later.
+        return 0
+      }
+    },
     close: () => {
-      outlet.close()
-      closeSync(fd)
+      if (fd !== undefined) closeSync(fd)
     },
   }
 }
@@ -94,10 +111,12 @@ function putAside(path: string, next: number): void {
   }
 }
 
-function openFile(path: string): number {
+/** @returns undefined for a pipe that has no reader */
+function openFile(path: string): number | undefined {
   try {
-    return openSync(path, 'a')
+    return openSync(path, WITHOUT_WAITING | constants.O_CREAT)
   } catch (error) {
+    if (errorCodes(error).includes('ENXIO') && statSync(path).isFIFO()) return undefined
     throw new OperatorError(
       'log.unwritable',
       `The log ${path} cannot be written: ${errorText(error)}.`,

@@ -86,7 +86,9 @@ export function logOver(
     writes,
     event: (said) => {
       const { time, level } = said
-      if (writes(level)) write({ time, level, message: eventText(said), fields: fieldsOf(said) })
+      if (!writes(level)) return
+      const message = eventText(said, speaker?.hostId ?? undefined)
+      write({ time, level, message, fields: fieldsOf(said) })
     },
     say: (level, message, steps) => {
       if (!writes(level)) return

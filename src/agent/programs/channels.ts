@@ -396,10 +396,11 @@ class OpenChannel implements ProgramChannel {
     const now = new Map(this.others.map((copy) => [copy.hostId, copy]))
     const before = this.known
     this.known = now
+    // The program may close the channel when it hears of one of them.
     for (const [hostId, copy] of before)
-      if (!now.has(hostId)) tell((gone) => this.options.left?.(gone), copy)
+      if (!this.closed && !now.has(hostId)) tell((gone) => this.options.left?.(gone), copy)
     for (const [hostId, copy] of now)
-      if (!before.has(hostId)) tell((come) => this.options.joined?.(come), copy)
+      if (!this.closed && !before.has(hostId)) tell((come) => this.options.joined?.(come), copy)
   }
 
   close(): void {

@@ -4,7 +4,7 @@
  * end of the process, which waits for it.
  */
 import { closeSync, openSync, renameSync, writeSync } from 'node:fs'
-import { open, readdir, rename, rm, stat, type FileHandle } from 'node:fs/promises'
+import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { deflate, deflateSync } from 'node:zlib'
@@ -49,11 +49,12 @@ export class RecordingFiles {
    * @throws {OperatorError} when nothing can be written there, or something else stands there
    */
   static async open(
-    path: string,
+    given: string,
     keep: number,
     onFailure: (why: string) => void,
   ): Promise<RecordingFiles> {
     try {
+      const path = await behindLink(given)
       const numbers = await numbersOf(path)
       const last = Math.max(0, ...numbers)
       const left = await leftBehind(path)
@@ -69,7 +70,7 @@ export class RecordingFiles {
       if (error instanceof OperatorError) throw error
       throw new OperatorError(
         'record.failed',
-        `The recording ${path} cannot be written: ${errorText(error)}.`,
+        `The recording ${given} cannot be written: ${errorText(error)}.`,
         'Give another FILE with --record, or start without.',
         error,
       )
@@ -222,6 +223,15 @@ export async function isSpecial(path: string): Promise<boolean> {
   return found !== undefined && !found.isFile() && !found.isDirectory()
 }
 
+/** A link stays as it is, such as one to another disk: the segments are beside the file that it leads to. */
+async function behindLink(path: string): Promise<string> {
+  const found = await lstat(path).catch(() => undefined)
+  if (found?.isSymbolicLink() !== true) return path
+  // That file may be missing yet.
+  await (await open(path, 'a', PRIVATE_FILE)).close()
+  return realpath(path)
+}
+
 /** What a file has, by its first bytes. */
 async function contentOf(path: string): Promise<'nothing' | 'recording' | 'other'> {
   const file = await open(path, 'r').catch(() => undefined)
@@ -231,9 +241,21 @@ async function contentOf(path: string): Promise<'nothing' | 'recording' | 'other
     const { bytesRead, buffer } = await file.read(Buffer.alloc(MAGIC.length), 0, MAGIC.length, 0)
     if (bytesRead === 0) return 'nothing'
     const isOurs = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
-    return isOurs ? 'recording' : 'other'
+    if (isOurs) return 'recording'
+    return (await isBlank(file)) ? 'nothing' : 'other'
   } finally {
     await file.close()
+  }
+}
+
+/** Whether it has zeros alone, as a file may whose machine lost its power before the bytes were on the disk. */
+async function isBlank(file: FileHandle): Promise<boolean> {
+  const zeros = Buffer.alloc(1024 * 1024)
+  const buffer = Buffer.alloc(zeros.length)
+  for (;;) {
+    const { bytesRead } = await file.read(buffer)
+    if (bytesRead === 0) return true
+    if (buffer.compare(zeros, 0, bytesRead, 0, bytesRead) !== 0) return false
   }
 }
 

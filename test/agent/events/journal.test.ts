@@ -6,6 +6,7 @@ import { expect, jest, test } from '@jest/globals'
 import { sayingOf } from '../../../src/agent/events/events.js'
 import { flat } from '../../../src/agent/events/saying.js'
 import { eventText } from '../../../src/agent/events/event-text.js'
+import { logOver, type LoggedLine } from '../../../src/agent/events/log.js'
 import { Journal } from '../../../src/agent/events/journal.js'
 import { identityOf } from '../../../src/gossip/identity.js'
 
@@ -135,4 +136,13 @@ test('an event of the agent itself names it as the subject', () => {
   const said = journalOf(0).announce(sayingOf({ kind: 'health.changed', score: 2 }))
   expect(flat(said)).toMatchObject({ node: 'n1', hostId: own.hostId, agent: 'n1', score: 2 })
   expect(eventText(said)).toBe('health.changed score=2')
+})
+
+test('the log tells another node of the same name from the agent itself', () => {
+  const lines: string[] = []
+  const write = ({ message }: LoggedLine): void => void lines.push(message)
+  const log = logOver(() => true, write, own)
+  for (const about of [own, { ...other, name: own.name }])
+    log.event(journalOf(0).announce({ level: 'warn', event: 'member.down', about, details: {} }))
+  expect(lines).toEqual(['member.down', 'member.down n1 (00000000)'])
 })

@@ -168,3 +168,13 @@ test('a pipe that nobody empties, as /dev/stdout may be, holds nobody up', () =>
   expect(outlet.give(line)).toBe(0)
   closeSync(reader)
 })
+
+test('a pipe whose reader is not there yet holds up no start, and gets its lines later', () => {
+  execFileSync('mkfifo', [path])
+  outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
+  const line = Buffer.from('late')
+  expect(outlet.give(line)).toBe(0)
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
+  expect(outlet.give(line)).toBe(line.length)
+  closeSync(reader)
+})

@@ -401,6 +401,23 @@ test('files of others that are named like segments stay as they are', async () =
   expect(statSync(`${path}.3`).mode & 0o777).toBe(0o400)
 })
 
+test('zeros that a loss of power left hold up no start, unless something follows them', async () => {
+  writeFileSync(path, Buffer.alloc(8192))
+  await (await RecordingFiles.open(path, 4, () => undefined)).close()
+  writeFileSync(path, Buffer.concat([Buffer.alloc(1024 * 1024), Buffer.from('a disk')]))
+  await expect(RecordingFiles.open(path, 4, () => undefined)).rejects.toThrow('was left alone')
+})
+
+test('a link stays, and the segments are where it leads', async () => {
+  const link = join(folder, 'link')
+  symlinkSync(path, link)
+  for (let runs = 0; runs < 2; runs++) {
+    await (await RecordingFiles.open(link, 4, () => undefined)).close()
+    writeFileSync(link, 'murmur recording\n')
+  }
+  expect([await numbersOf(link), await numbersOf(path)]).toEqual([[], [1]])
+})
+
 test('a pipe or a device, such as /dev/null, is left alone, with a warning', async () => {
   execFileSync('mkfifo', ['-m', '666', path])
   const said: string[] = []
