@@ -27,8 +27,10 @@ export function App() {
   const { view, events, refusal } = known
   const [chosen, toggle] = useChosen(view)
   useTab(known)
-  const [past, setPast] = useState<PastMoment | undefined>(undefined)
+  const [dragged, setPast] = useState<PastMoment | undefined>(undefined)
   const moments = useMemo(() => momentsIn(events), [events])
+  // A moment leaves out what is still the same, so later events tell more of it.
+  const past = dragged && (moments.find(({ id }) => id === dragged.id) ?? dragged)
   // Events change these panels only with the next view, so they are not drawn anew for each event.
   const panels = useMemo(() => {
     if (view === undefined) return null

@@ -12,6 +12,7 @@ import { configLines, describeLines, doctorLines, movesLines } from '../layout/c
 import { outlookLines, watchLine } from '../layout/changes.js'
 import { AskedChanges } from '../../client/asked-changes.js'
 import { accepted, type ConfigAnswer } from '../../client/change-answers.js'
+import { copiesIn, noCopies } from '../../client/copies.js'
 import { itemOf, questionFor } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import { settled, type SettledRing } from './ring-wait.js'
@@ -233,10 +234,7 @@ function unknownSetting(name: string, { settings }: ConfigAnswer): CommandFailur
 
 /** What `--replication` says, as the API takes it. @param text `dc1=3,dc2=2`, or `simple:3` */
 export function replicationOf(text: string): Readonly<Record<string, string>> {
-  const [, simple] = /^simple:(.+)$/i.exec(text) ?? []
-  if (simple !== undefined) return { replication_factor: simple }
-  const parts = text.split(',').map((part) => /^([^=]+)=([^=]+)$/.exec(part.trim()))
-  if (parts.some((part) => part === null))
-    throw wrongUse(`--replication: ${JSON.stringify(text)} is none, give dc1=3,dc2=2, or simple:3.`)
-  return Object.fromEntries(parts.map((part) => [part?.[1] ?? '', part?.[2] ?? '']))
+  const copies = copiesIn(text)
+  if (copies === undefined) throw wrongUse(`--replication: ${noCopies(text)}`)
+  return copies
 }

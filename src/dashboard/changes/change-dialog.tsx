@@ -41,13 +41,17 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
   const [stage, setStage] = useState<Stage>({ kind: 'open' })
   /** Whether the change was sent, and the agent has not answered yet. */
   const [isSent, setSent] = useState(false)
-  const { question, command } = draft.request(given)
+  const { question, command, problem } = draft.request(given)
   /** The number of the last request. Answers to earlier ones are ignored: their input has changed since. */
   const turn = useRef(0)
   const send = async (dry: boolean): Promise<void> => {
     const own = ++turn.current
     const tell = (news: Stage): void => {
       if (own === turn.current) setStage(news)
+    }
+    if (problem !== undefined) {
+      tell({ kind: 'refused', says: problem })
+      return
     }
     if (!dry) setSent(true)
     try {
@@ -89,7 +93,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
       >
         <h2 id="change-title">{draft.title}</h2>
         {draft.says !== undefined && <p class="words">{draft.says}</p>}
-        <Fields draft={draft} given={given} onGiven={setGiven} />
+        <Fields draft={draft} given={given} isSent={isSent} onGiven={setGiven} />
         <div role="status">
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
           {stage.kind === 'refused' && <p class="grave">{stage.says}</p>}
@@ -144,12 +148,14 @@ function headersFor({ isOwn }: Draft, { hostId, clusterId }: Meant): Record<stri
 interface FieldsProps {
   readonly draft: Draft
   readonly given: DraftInput
+  /** While the change is under way nothing can be edited: its answer would be ignored. */
+  readonly isSent: boolean
   readonly onGiven: (given: DraftInput) => void
 }
 
 type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
 
-function Fields({ draft, given, onGiven }: FieldsProps) {
+function Fields({ draft, given, isSent, onGiven }: FieldsProps) {
   const { values, isRisked } = given
   const set = (name: string, value: string): void =>
     onGiven({ isRisked, values: { ...values, [name]: value } })
@@ -162,12 +168,12 @@ function Fields({ draft, given, onGiven }: FieldsProps) {
           onInput: ({ currentTarget }: { readonly currentTarget: Control }) =>
             set(name, currentTarget.value),
         }
-        const typed = { ...held, autocomplete: 'off', spellcheck: false }
+        const typed = { ...held, autocomplete: 'off', spellcheck: false, readOnly: isSent }
         return (
           <label key={name}>
             {label}{' '}
             {among !== undefined ? (
-              <select {...held}>
+              <select {...held} disabled={isSent}>
                 {among.map((each) => (
                   <option key={each} value={each}>
                     {each}
@@ -187,6 +193,7 @@ function Fields({ draft, given, onGiven }: FieldsProps) {
           <input
             type="checkbox"
             checked={isRisked}
+            disabled={isSent}
             onChange={(event) => onGiven({ values, isRisked: event.currentTarget.checked })}
           />{' '}
           {draft.risk}

@@ -1,5 +1,6 @@
 /** The changes that the page offers: what each asks its user, and the request that it makes of the answers. */
 import { shellWord } from '../../base/shell-word.js'
+import { copiesIn, noCopies } from '../../client/copies.js'
 import { questionFor, type ApiQuestion } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
 
@@ -46,6 +47,8 @@ export interface ChangeRequest {
   readonly question: (dry: boolean) => ApiQuestion
   /** The command line that does the same. */
   readonly command: string
+  /** Why nothing can be asked with this input. */
+  readonly problem?: string
 }
 
 function changing(body: ChangeBody, command: string): ChangeRequest {
@@ -159,11 +162,13 @@ export function keyspace(kind: 'create' | 'alter', name: string, replication: st
     previewed: true,
     request: ({ values }) => {
       const named = values['name'] ?? name
-      const wanted = values['replication'] ?? ''
-      return changing(
-        { kind, keyspace: named, replication: copiesIn(wanted) },
+      const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
+      const read = copiesIn(wanted)
+      const request = changing(
+        { kind, keyspace: named, replication: read ?? {} },
         lineOf('keyspace', kind, named, '--replication', wanted),
       )
+      return read === undefined ? { ...request, problem: `Copies: ${noCopies(wanted)}` } : request
     },
   }
 }
@@ -233,14 +238,6 @@ function plain(
 ): Draft {
   const wish = changing(body, lineOf(...words))
   return { title, previewed, request: () => wish }
-}
-
-/** What `--replication` says, as the API takes it. @param text `dc1=3,dc2=2` or `simple:3` */
-function copiesIn(text: string): Readonly<Record<string, string>> {
-  const simple = /^simple:(.*)$/.exec(text.trim())?.[1]
-  if (simple !== undefined) return { replication_factor: simple }
-  const pairs = text.split(',').map((part) => part.split('=').map((word) => word.trim()))
-  return Object.fromEntries(pairs.map(([dc = '', copies = '']) => [dc, copies]))
 }
 
 /** What `--replication` would say. @param replication `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}` */

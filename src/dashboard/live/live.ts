@@ -41,7 +41,8 @@ export class Live {
   /** Of the next view; 0 while none is planned. */
   private timer = 0
   private looking = false
-  private lookedAt = 0
+  /** By the monotonic clock: the other one may be set back. */
+  private lookedAt = -APART
   /** The id of the last event. With this first value a stream begins with all events that the agent has. */
   private last = '0-0'
   private stream = new AbortController()
@@ -69,7 +70,7 @@ export class Live {
 
   /** Asks for a new view now, or as soon as APART allows. */
   lookSoon(): void {
-    this.lookIn(Math.max(0, this.lookedAt + APART - Date.now()))
+    this.lookIn(Math.max(0, this.lookedAt + APART - performance.now()))
   }
 
   private lookIn(millis: number): void {
@@ -84,14 +85,15 @@ export class Live {
     }
     this.timer = 0
     this.looking = true
-    this.lookedAt = Date.now()
+    this.lookedAt = performance.now()
+    const askedAt = Date.now()
     try {
       const view = await fetchView()
       this.tell({ view, silentSince: undefined, refusal: undefined })
     } catch (error) {
       const isLocked = isRefusal(error) && [401, 403].includes(error.status)
       if (isLocked) this.tell({ refusal: error, silentSince: undefined })
-      else this.tell({ silentSince: this.known.silentSince ?? this.lookedAt })
+      else this.tell({ silentSince: this.known.silentSince ?? askedAt })
     }
     this.looking = false
     const { view, silentSince, refusal } = this.known

@@ -16,10 +16,12 @@ interface NodesPanelProps {
 const MANY = 60
 
 export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
-  const [sought, setSought] = useState('')
+  const [typed, setSought] = useState('')
   const racks = racksOf(view.status.nodes)
   const needed = new Set(view.doctor.needed.map(({ hostId }) => hostId))
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
+  // With fewer nodes there is no field in which to take it back.
+  const sought = count > MANY ? typed : ''
   return (
     <section aria-labelledby="nodes-title" class="card">
       <h2 id="nodes-title">Nodes</h2>

@@ -17,6 +17,7 @@ import { openApi } from '../../../src/agent/api/server.js'
 import { newGrant } from '../../../src/agent/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
 import { known } from '../../../src/base/assert.js'
 import { browserPath } from '../../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
@@ -104,7 +105,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const dialog = page.getByRole('dialog')
     await dialog.getByLabel('Value').fill('Ada')
     await dialog.getByText('murmur kv put shop user:17 Ada').waitFor()
+    const put = deferred<Route>()
+    await page.route(/kv\/shop\/user%3A17$/, (route) => put.resolve(route), { times: 1 })
     await dialog.getByRole('button', { name: 'Write user:17' }).click()
+    // A key that is hit while it is under way does not cost its answer.
+    await dialog.getByLabel('Value').press('m')
+    await (await put.promise).continue()
+    await says('It is written.')
     await press('Close')
     await versions(/^n\d, n\d, n\d the newest, of [\d:]+ Ada$/).waitFor()
     // What others write is shown too.
@@ -149,7 +156,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('looks again for an event that came while it was asking', async () => {
+  test('looks again for an event that came while it was asking, whatever its clock does', async () => {
     const own = await browser.newPage()
     await own.clock.install({ time: 0 })
     await own.clock.pauseAt(60_000)
@@ -159,6 +166,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const stream = new Promise<Route>((resolve) => void own.route(/v1\/events/, resolve))
     await own.goto(cluster.url('n1'))
     await until(async () => (await own.clock.runFor(50), held.length === 1))
+    await own.clock.setSystemTime(0)
     await Promise.all([
       own.waitForEvent('requestfinished', (it) => it.url().includes('v1/events')),
       (await stream).fulfill({ body: '' }),
@@ -334,6 +342,24 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await says(/As it was at [\d:]+, epoch \d+\./)
     await page.keyboard.press('End')
     await picture.waitFor({ state: 'detached' })
+  })
+
+  test('stays at the ring of an earlier moment when the ring changes', async () => {
+    const own = await browser.newPage()
+    const streams: Route[] = []
+    await own.route(/v1\/events/, (route) => void streams.push(route))
+    const tell = async (number: number, said: object): Promise<void> => {
+      await until(() => streams.length === number)
+      const id = `1-${number}`
+      const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...said })
+      await streams.at(-1)?.fulfill({ body: `id: ${id}\ndata: ${data}\n\n` })
+    }
+    await own.goto(cluster.url('n1'))
+    await tell(1, { event: 'agent.ready' })
+    await own.getByRole('slider').press('Home')
+    await tell(2, { event: 'ring.changed', epoch: 2 })
+    await says(/As it was at [\d:]+, epoch 1\./, own)
+    await own.close()
   })
 
   test('says why there is no ring of a time that its agent has forgotten', async () => {
