@@ -86,4 +86,6 @@ export interface SeedView {
   readonly address: Address
   readonly state: 'joined' | 'trying' | 'foreign'
   readonly tries: number
+  /** Who is there, where it is tried on and is not silent: a node that this one does not take in, or this one itself. */
+  readonly leadsTo?: 'refused' | 'self'
 }

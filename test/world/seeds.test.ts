@@ -113,7 +113,9 @@ test('a seed that answers a node with a full table is not silent, and the table 
   world.run(2000)
   world.start(seed)
   world.run(5000)
-  expect(viewOf(world, full).seeds).toEqual([{ address: seed.address, state: 'trying', tries: 0 }])
+  expect(viewOf(world, full).seeds).toEqual([
+    { address: seed.address, state: 'trying', tries: 0, leadsTo: 'refused' },
+  ])
   expect(tales(world, 'members.full').filter(({ by }) => by === 'full')).toMatchObject([
     { event: { member: { name: 'seed' }, membersMax: 1 } },
   ])

@@ -3,6 +3,7 @@
  * nowhere, a port that lets TCP through and not UDP, an agent on loopback whose seeds are not.
  */
 import type { FindingCode } from '../../cluster/reports/finding.js'
+import { seedTrouble } from '../../cluster/reports/no-ring.js'
 import { advise } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -70,7 +71,8 @@ export class Reach implements Acquaintance {
   /** A connection is being tried: only one at a time is. */
   private isKnocking = false
   private saidLoopback = false
-  private saidOwn = false
+  /** The seeds that led back to this agent when they were last looked at; at most those that are tried. */
+  private readonly ownSeeds = new Set<Address>()
   /** The last seed that did not answer, by the finding that names it: at most one a code. */
   private readonly mute = new Map<FindingCode, Address>()
 
@@ -108,11 +110,13 @@ export class Reach implements Acquaintance {
     }
     if (await isRefusedBy(seed)) return
     await pause(STARTING)
-    if (!this.isTried(seed) || (await knockAt(seed)) !== 'open') return
-    if (await leadsBack(seed)) {
+    const isOpen = this.isTried(seed) && (await knockAt(seed)) === 'open'
+    if (isOpen && (await leadsBack(seed))) {
       this.own(seed)
       return
     }
+    this.ownSeeds.delete(seed)
+    if (!isOpen) return
     const keyed = await whoHasKeys(seed)
     // On a busy host the first question may have had no answer in time.
     if ((await isRefusedBy(seed)) || !this.isTried(seed)) return
@@ -129,12 +133,9 @@ export class Reach implements Acquaintance {
 
   /** The seed is tried on, for a balancer may lead to another agent next time. */
   private own(seed: Address): void {
-    if (!this.saidOwn)
-      this.parts.say(
-        'warn',
-        `The seed ${seed} leads back to this agent. Give it the addresses of other agents as seeds, or none.`,
-      )
-    this.saidOwn = true
+    const { does, how } = seedTrouble({ address: seed, leadsTo: 'self' })
+    if (!this.ownSeeds.has(seed)) this.parts.say('warn', `The seed ${seed} ${does}. ${how}`)
+    this.ownSeeds.add(seed)
     if (this.mute.get('udp.blocked') !== seed) return
     this.mute.delete('udp.blocked')
     this.parts.findings.over('udp.blocked')
@@ -173,6 +174,7 @@ export class Reach implements Acquaintance {
 
   /** A seed has answered, or a member is up: it may be the seed that was silent. */
   met(): void {
+    for (const seed of this.ownSeeds) if (!this.isTried(seed)) this.ownSeeds.delete(seed)
     for (const [code, seed] of this.mute) {
       if (this.isTried(seed)) continue
       this.mute.delete(code)
@@ -204,6 +206,15 @@ export class Reach implements Acquaintance {
     if (this.told.size >= TOLD_MAX) this.told.clear()
     this.told.set(hostId, now())
     say('warn', `${finding.what}. ${finding.next}`)
+  }
+
+  /** The view of gossip, which takes a seed that leads back to this agent for a silent one. */
+  view(): GossipView {
+    const view = this.parts.view()
+    const seeds = view.seeds.map((seed): SeedView =>
+      this.ownSeeds.has(seed.address) ? { ...seed, leadsTo: 'self' } : seed,
+    )
+    return { ...view, seeds }
   }
 
   evidence(hostId: HostId): readonly Evidence[] {

@@ -1,4 +1,5 @@
 /** Whether an agent does its work, and if not, why: one sentence for each thing that is missing. */
+import { seedTrouble } from '../../cluster/reports/no-ring.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
 
@@ -72,7 +73,8 @@ function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): r
       const message = `Seed ${place} belongs to another cluster than ${view.cluster}.`
       return [{ code: 'seed.foreign', message }]
     }
-    const tries = known?.tries ?? 0
-    return [{ code: 'seed.silent', message: `Seed ${place} does not answer (${tries} tries).` }]
+    const { does } = seedTrouble(known ?? { address })
+    const tries = known?.leadsTo === undefined ? ` (${known?.tries ?? 0} tries)` : ''
+    return [{ code: 'seed.silent', message: `Seed ${place} ${does}${tries}.` }]
   })
 }

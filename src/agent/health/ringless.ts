@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../base/machine.js'
 import type { Finding } from '../../cluster/reports/finding.js'
-import { BELONGING } from '../../cluster/reports/no-ring.js'
+import { BELONGING, seedTrouble } from '../../cluster/reports/no-ring.js'
 import type { GossipView } from '../../gossip/view.js'
 import { isPeer } from './readiness.js'
 
@@ -48,10 +48,7 @@ export function ringlessText(
     outside !== undefined
       ? [outside.what, outside.next]
       : others === 0 && silent !== undefined
-        ? [
-            `${silent.address} does not answer`,
-            'Start the agent there, or correct --seeds or --join.',
-          ]
+        ? [`${silent.address} ${seedTrouble(silent).does}`, seedTrouble(silent).how]
         : expect > 1
           ? [
               `${expect} nodes are expected to found it, and ${others + 1} of them are here`,

@@ -2,7 +2,7 @@
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { GossipView, MemberView } from '../../gossip/view.js'
+import type { GossipView, MemberView, SeedView } from '../../gossip/view.js'
 import { EPHEMERAL_FACT } from '../ring-fact.js'
 import type { Finding } from './finding.js'
 import { findingsIn } from './findings-fact.js'
@@ -82,8 +82,8 @@ export function ringMissing(view: GossipView, ring: RingView): Finding[] {
   // Behind a silent seed there may be a ring: one that is founded here would stay beside it for ever.
   const silent = view.seeds.find(({ state }) => state === 'trying')
   if (silent !== undefined) {
-    const what = `there is no ring yet, and the seed ${silent.address} does not answer`
-    const how = `Start the agent at ${silent.address}, or correct --seeds or --join if nobody is to be there.`
+    const { does, how } = seedTrouble(silent)
+    const what = `there is no ring yet, and the seed ${silent.address} ${does}`
     return [{ code: 'ring.none', grave: false, what, ...advise(how) }]
   }
   const found: AdvisedStep = {
@@ -95,6 +95,32 @@ export function ringMissing(view: GossipView, ring: RingView): Finding[] {
   const isUntold = view.seeds.length === 0 && view.members.length === 1
   const steps = [...(isUntold ? [BELONGING] : askingFounders(view)), found]
   return [{ code: 'ring.none', grave: false, what: 'there is no ring yet', ...advise(...steps) }]
+}
+
+/** Why a seed is still tried, and what to do about it. */
+export function seedTrouble({
+  address,
+  leadsTo,
+}: Pick<SeedView, 'address' | 'leadsTo'>): Readonly<Record<'does' | 'how', string>> {
+  switch (leadsTo) {
+    case 'self':
+      return {
+        does: 'leads back to this agent',
+        how: 'Give it the addresses of other agents as seeds, or none.',
+      }
+    case 'refused':
+      return {
+        does: 'answers, and this agent does not take it in',
+        how:
+          'After `members.full` in the log, start this agent with a larger --members-max; after `member.refused`, see to ' +
+          'the clocks of both hosts. If its node was removed, correct --seeds or --join.',
+      }
+    default:
+      return {
+        does: 'does not answer',
+        how: `Start the agent at ${address}, or correct --seeds or --join if nobody is to be there.`,
+      }
+  }
 }
 
 export const BELONGING =

@@ -32,6 +32,8 @@ interface Seed {
   tag: Tag
   /** It counts as one of another cluster while `tries` is below this. */
   foreignUntil: number
+  /** Whether the last ping was answered by somebody whom this node does not take in. */
+  isRefused: boolean
 }
 
 export class Seeds {
@@ -86,6 +88,7 @@ export class Seeds {
     if (seed === undefined) return
     seed.tries = 0
     seed.foreignUntil = 0
+    seed.isRefused = false
     if (seed.tag === member.tag) return
     seed.tag = member.tag
     this.outbox.event({ kind: 'seed.joined', address, member })
@@ -100,12 +103,14 @@ export class Seeds {
     if (seed === undefined) return
     seed.tries = 0
     seed.foreignUntil = 0
+    seed.isRefused = true
   }
 
   silent(address: Address): void {
     const seed = this.find(address)
     if (seed === undefined || this.isJoined(seed)) return
     seed.tries++
+    seed.isRefused = false
     if (seed.lead && this.isMet && seed.tries >= LEAD_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
     if (this.isQuiet(seed) || seed.tries % SAY_EVERY !== 1) return
@@ -123,6 +128,7 @@ export class Seeds {
       address: seed.address,
       state: this.isJoined(seed) ? 'joined' : seed.tries < seed.foreignUntil ? 'foreign' : 'trying',
       tries: seed.tries,
+      ...(seed.isRefused && { leadsTo: 'refused' }),
     }))
   }
 
@@ -151,5 +157,13 @@ export class Seeds {
 }
 
 function fresh(address: Address): Seed {
-  return { address, lead: false, hadLeft: false, tries: 0, tag: 0, foreignUntil: 0 }
+  return {
+    address,
+    lead: false,
+    hadLeft: false,
+    tries: 0,
+    tag: 0,
+    foreignUntil: 0,
+    isRefused: false,
+  }
 }

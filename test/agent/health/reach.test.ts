@@ -160,6 +160,10 @@ test('no port is blamed where a seed answers and is not taken in, or is this age
   close()
   expect([...found]).toEqual([])
   expect(said).toEqual([expect.stringContaining('leads back to this agent')])
+  expect(reach.view().seeds).toMatchObject([{ leadsTo: 'self' }])
+  // The router leads nowhere by now.
+  await reach.silent(address)
+  expect(reach.view().seeds).toEqual(seeds)
 })
 
 test('a seed that was starting, and belongs to another ring, has no closed port', async () => {

@@ -379,7 +379,7 @@ test('who wants a lock without a ring is told once what is missing', () => {
   }
   jest.useRealTimers()
   expect(said).toEqual([
-    expect.stringMatching(/no ring yet.*: b:1 does not answer\. Start the agent there/),
+    expect.stringMatching(/no ring yet.*: b:1 does not answer\. Start the agent at b:1/),
   ])
   expect(ringlessText(3, { members: [], seeds: [] })).toMatch(
     /3 nodes are expected to found it, and 1 of them are here/,
