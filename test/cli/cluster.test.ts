@@ -249,6 +249,20 @@ describe('the end, and a second start on the old data', () => {
     expect(out).toContain('Stopped 2 agents.')
   })
 
+  test('up for a while does not wait for its time after a failure', async () => {
+    const { code, err } = await cluster.murmur(
+      'local',
+      'up',
+      '-n',
+      '1',
+      '--for',
+      '9000',
+      '--',
+      '--bogus',
+    )
+    expect([code, err]).toEqual([1, expect.stringContaining('n1 ended by itself')])
+  })
+
   test('the advice names an agent that there is', async () => {
     const { out } = await cluster.murmur('local', 'up', '-n', '1', '--detach')
     expect(out).toContain('Starting 1 agent ...')

@@ -21,9 +21,9 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /** Makes a keyring. @returns an agent that has it */
-async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true) {
+async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mode = 'require') {
   expect(await run(['key', 'new', keyring], new FakeWorld())).toBe(0)
-  const text = `require ${keyLabel((await openKeyring(keyring)).keys[0])}`
+  const text = `${mode} ${keyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
     ...{ hostId: id('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
@@ -65,6 +65,14 @@ test.each([
     const world = new FakeWorld()
     await run(['cluster', 'code', '--api', api], world)
     expect(world.out.text + world.err.text).toMatch(line)
+  })
+})
+
+test('a further host accepts plain messages as long as members send them', async () => {
+  await withServer(await agentWith(join(folder, 'accept'), true, true, 'accept'), async (api) => {
+    const world = new FakeWorld()
+    await run(['cluster', 'code', '--api', api], world)
+    expect(world.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
   })
 })
 

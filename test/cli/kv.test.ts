@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { FACT_BODY } from '../../src/agent/api/body.js'
+import { Loading } from '../../src/cli/kv/load.js'
 import { run } from '../../src/cli/run.js'
 import { FakeWorld, withServer } from './fake-world.js'
 
@@ -390,4 +391,29 @@ test('a fence that is empty, as from a variable that is not set, is named', asyn
     },
   )
   expect(world.err.text).toContain('--fence is empty')
+})
+
+test('rows of text and of bytes that take turns, as in a snapshot, go in a request for each', async () => {
+  const rows = ['a', 'b', 'c', 'd'].map((key, i) => {
+    return {
+      key,
+      value: '/w==',
+      earlier: () => [key, ''],
+      ...(i % 2 === 1 && { encoding: 'base64' }),
+    }
+  })
+  const sent: string[] = []
+  await withServer(
+    withBody((body, response) => {
+      const { put = [] } = v.parse(asked, JSON.parse(body))
+      if (put.length > 0) sent.push(`${put.map(([key]) => key).join()} ${body.includes('base64')}`)
+      const row = { keyspace: 'shop', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
+      response.end(JSON.stringify({ results: put.map(([key]) => ({ ...row, key })) }))
+    }),
+    async (api) => {
+      const file = { name: 'mixed', size: 4, notices: [], rows: Readable.from([rows]) }
+      await new Loading('shop', { api, level: 'ONE' }, new FakeWorld()).all(file, 'put')
+    },
+  )
+  expect(sent.sort()).toEqual(['a,c false', 'b,d true'])
 })

@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { alone } from '../../src/cli/alone.js'
 import { addAgent, agentOf, agentsFor, killAgent } from '../../src/cli/local/cluster.js'
 import { apiOf, listed, startCluster } from '../../src/cli/local/cluster.js'
+import { untilOwner } from '../../src/cli/local/owner.js'
 import { freeBase, highestBase, isFree, portsOf, takenPorts } from '../../src/cli/local/ports.js'
 import {
   agentArguments,
@@ -26,7 +27,7 @@ import {
 import { newState, readState, remember, writeState } from '../../src/cli/local/state.js'
 import type { LocalAgent } from '../../src/cli/local/state.js'
 import { droppedText } from '../../src/cli/local/up.js'
-import { seesAll, untilFormed } from '../../src/cli/local/wholeness.js'
+import { seesAll, untilFormed, untilSettled } from '../../src/cli/local/wholeness.js'
 import { run } from '../../src/cli/run.js'
 import { dirFlag, ownName } from '../../src/cli/local/own-name.js'
 import { until } from '../until.js'
@@ -436,6 +437,38 @@ test('a cluster forms without a node that has ended for being replaced, but not 
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
       expect((await formed())?.nodes).toHaveLength(1)
       expect(said).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
+    },
+  ))
+
+test('Ctrl-C ends the wait for a ring', async () => {
+  const stop = new AbortController()
+  let looks = 0
+  await withServer(
+    (_, response) => {
+      if (++looks === 2) stop.abort()
+      json(response, { ...clusterStatus([nodeStatus(1)]), epoch: null })
+    },
+    async (api) => {
+      const agents = [{ ...agent(1, played()), api }]
+      const status = await untilSettled(dir, agents, stop.signal, true, () => undefined)
+      expect([status, looks]).toEqual([undefined, 2])
+    },
+  )
+})
+
+test('the advice for an added agent that is refused asks the cluster of its folder', () =>
+  withServer(
+    ({ url = '' }, response) => {
+      if (!url.startsWith('/v1/events'))
+        return json(response, { ...clusterStatus([nodeStatus(2)]), epoch: 1 })
+      const event = { time: '', event: 'ring.refused', reason: 'See `murmur status`.' }
+      response.writeHead(200).write(`id: 1-1\ndata: ${JSON.stringify(event)}\n\n`)
+    },
+    async (api) => {
+      const added = { ...agent(1, played()), api }
+      writeState(dir, stateWith(added))
+      const how = { stop: new AbortController().signal, say: () => undefined }
+      await expect(untilOwner(dir, added, 1, how)).rejects.toThrow(`murmur status --api ${api}`)
     },
   ))
 

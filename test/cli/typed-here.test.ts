@@ -25,9 +25,8 @@ function commandsOf(
 test.each(commandsOf(buildProgram(new FakeWorld())))(
   'murmur %s: asks an agent: %s',
   (name, asks) => {
-    const isOwn = name === 'agent' || name === 'cluster code'
     expect(typedHere(`Run \`murmur ${name}\`.`, '10.0.0.1:7980').includes('--api')).toBe(
-      asks && !isOwn,
+      asks && name !== 'agent',
     )
   },
 )
@@ -55,6 +54,8 @@ test('what is typed elsewhere stays as it is', () => {
 test('what names an agent, or is for the host with the keyring, stays as it is', () => {
   for (const text of [
     'with the CODE that `murmur cluster code` shows on another host.',
+    'Start it again: `murmur cluster code` shows the CODE on another host.',
+    'It needs a new one: `murmur cluster code` shows it on those hosts.',
     'Run `murmur status --api n2`.',
     'See `murmur --help`.',
   ])
@@ -86,6 +87,10 @@ describe('what a command prints', () => {
   const told = { next: advice.next, steps: advice.steps.map(toldStep) }
   const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...told }
   const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
+  const own = 'see `murmur ring`'
+  const changed = { ...event, event: 'ring.changed', reason: undefined, why: [own] }
+  const holder = { name: 'n1', hostId: id('1') }
+  const lock = { name: 'a', holder, token: 1, since: event.time, waiting: 0, note: own }
   const row = {
     found: true,
     value: advice.next,
@@ -97,10 +102,11 @@ describe('what a command prints', () => {
     seen: '1',
   }
   const answers: Readonly<Record<string, unknown>> = {
-    '/v1/status': { ...clusterStatus([nodeStatus(1)]), ...told },
+    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: own } })]), ...told },
     '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
     '/v1/locks': { locks: [], next: null },
+    '/v1/locks?prefix=a': { locks: [lock], next: null },
     '/v1/services?name=web': { services: [] },
     '/v1/kv/shop/a?level=QUORUM': row,
     '/v1/repair': { told: ['n1'], silent: [] },
@@ -112,12 +118,14 @@ describe('what a command prints', () => {
     Object.assign(world.out, { terminal: columns > 0, columns })
     await withServer(
       ({ url = '' }, response) => {
-        const said = words.startsWith('events') ? `data: ${JSON.stringify(event)}\n` : ''
+        const heard = words === 'events --all' ? changed : event
+        const said = words.startsWith('events') ? `data: ${JSON.stringify(heard)}\n` : ''
         if (url === '/v1/events') return void response.writeHead(200).write(`id: 1-1\n${said}\n`)
         if (url !== '/v1/changes')
           return json(response, answers[url], url === '/v1/repair' ? 202 : 200)
         if (!words.endsWith('--dry-run')) return json(response, { accepted: true, ...told }, 202)
-        return json(response, { verdict: 'waits', why: 'n3 is down', plan: null, ...told })
+        const why = words.startsWith('config') ? own : 'n3 is down'
+        return json(response, { verdict: 'waits', why, plan: null, ...told })
       },
       async (api) => {
         const over = run([...words.split(' '), '--api', api], world)
@@ -140,6 +148,10 @@ describe('what a command prints', () => {
     ['services web', 0, ['`murmur services --api API`']],
     ['events --json', 0, ['`murmur remove n3`', '`murmur info`']],
     ['kv get shop a', 0, ['`murmur remove n3`', '`murmur info`']],
+    ['tag list', 0, ['`murmur ring`']],
+    ['locks --prefix a', 0, ['`murmur ring`']],
+    ['events --all', 0, ['`murmur ring`']],
+    ['config set app.help x --dry-run', 0, ['`murmur ring`', ...both]],
     ['repair now', 0, ['`murmur repair status --api API`']],
     ['rebalance --dry-run', 0, both],
     ['rebalance', 0, ['`murmur moves --api API`', ...both]],

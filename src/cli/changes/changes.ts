@@ -7,6 +7,7 @@ import type { QueryOptions } from '../asking.js'
 import { ask, asked, checked, shortUrl } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped } from '../client/follow.js'
+import { allTypedHere, verbatim } from '../client/typed-here.js'
 import { isOwn } from '../../cluster/cluster-settings.js'
 import { configLines, describeLines, doctorLines, movesLines } from '../layout/changes.js'
 import { outlookLines, watchLine } from '../layout/changes.js'
@@ -74,14 +75,14 @@ export async function changeRing(
   const wish = dry ? { ...change, dry } : change
   const { body, answer } = await asked(url, 'POST /v1/changes', { body: wish })
   const { next, ids, waitsFor } = dry ? {} : allShown(checked(body, accepted, url, '/v1/changes'))
-  const besides = next === undefined ? '' : `\n${next}`
   if (changes !== undefined) {
     changes.add(change, ids)
     // What helps it to begin is of no use in the end.
     const first = waitsFor !== undefined && next !== undefined
     if (first) context.err.write(`It waits: ${waitsFor}. ${next}\n`)
     const done = doneText(await settled(url, changes, context), options)
-    print(options.json || first ? done : `${done}${besides}`, context)
+    print(done, verbatim(context))
+    if (!options.json && !first && next !== undefined) print(next, context)
     return
   }
   if (options.json) {
@@ -91,13 +92,14 @@ export async function changeRing(
   if (!dry) {
     const when =
       waitsFor === undefined ? 'it is done as soon as a majority agrees' : `it waits: ${waitsFor}`
+    const besides = next === undefined ? '' : `\n${next}`
     print(`Accepted; ${when}: \`murmur moves\`.${besides}`, context)
     return
   }
   const seen = allShown(answer)
   if (seen.verdict === 'refused')
     throw new CommandFailure(`It would be refused: ${sentence(seen.why)} ${seen.next ?? ''}`.trim())
-  print(outlookLines(seen).join('\n'), context)
+  print(outlookLines(allTypedHere(seen, options.api)).join('\n'), verbatim(context))
 }
 
 /** What `--wait` prints in the end. */
@@ -192,7 +194,7 @@ export async function watch(
           'watch another one with --api, from the epoch after the last you saw.',
       )
     const answer = checked(parsedJson(data), itemOf('GET /v1/watch'), url, path)
-    print(options.json ? data : watchLine(allShown(answer)), context)
+    print(options.json ? data : watchLine(allShown(answer)), verbatim(context))
   }
 }
 
@@ -203,7 +205,7 @@ export async function moves(options: QueryOptions, context: CommandContext): Pro
 }
 
 export async function describe(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/cluster', {}, options, context, describeLines)
+  await printAnswer('GET /v1/cluster', {}, options, verbatim(context), describeLines)
 }
 
 /**

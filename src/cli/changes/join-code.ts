@@ -10,7 +10,7 @@ import { ownSettings } from '../../agent/configuration/settings.js'
 import { shellWord } from '../../base/shell-word.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { DATA_FACT } from '../../cluster/changes/copy-fact.js'
-import { DATA_FLAGS, unkeyed } from '../../cluster/reports/start-flags.js'
+import { DATA_FLAGS, unkeyed, unsealed } from '../../cluster/reports/start-flags.js'
 import { ask } from '../client/api.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
@@ -26,12 +26,8 @@ export interface CodeOptions extends QueryOptions {
   readonly cluster?: string
 }
 
-/** `typedHere` takes `murmur cluster code` for a command on another host; here it asks the same agent. */
-function exchanging(api: string | undefined): string {
-  const flag = api ? ` --api ${shellWord(api)}` : ''
-  return `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status${flag}\`
-shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code${flag}\` shows the new code.`
-}
+const EXCHANGING = `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status\`
+shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code\` shows the new code.`
 
 const BY_HAND = `The old code still works: the keyring has a new key now, but agents exchange only keys that they keep in their
 data directories. Give the file to all agents, and take the steps that \`murmur key status\` names.`
@@ -49,7 +45,7 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
   const { cluster, seeds } = code
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
-  else if (text === null) context.out.write(isByHand ? '' : `${exchanging(options.api)}\n`)
+  else if (text === null) context.out.write(isByHand ? '' : `${EXCHANGING}\n`)
   else if (options.quiet) context.out.write(`${text}\n`)
   else context.out.write(`${inviting(text, flags).join('\n')}\n`)
 }
@@ -57,7 +53,7 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
 interface Invitation {
   readonly code: JoinCode
   readonly ownKeys: boolean
-  /** Of a further agent beside the code: the ring refuses one that does not keep rows as its members do. */
+  /** Of a further agent beside the code: it has to keep rows as the members do, and to hear those that do not encrypt yet. */
   readonly flags: readonly string[]
 }
 
@@ -74,7 +70,8 @@ async function codeOfCluster(options: CodeOptions, context: CommandContext): Pro
   } = await ask(url, 'GET /v1/info', {})
   const { members } = await ask(url, 'GET /v1/gossip', {})
   const own = members.find((member) => member.hostId === hostId)
-  const fact = (wanted: string): string => own?.facts.find(({ key }) => key === wanted)?.text ?? ''
+  const fact = (wanted: string, of = own): string =>
+    of?.facts.find(({ key }) => key === wanted)?.text ?? ''
   const flags = [DATA_FLAGS[fact(DATA_FACT)] ?? []].flat()
   if (keyring === null) {
     const words = ['--seeds', address, ...unkeyed(cluster, [address]), ...flags].map(shellWord)
@@ -91,7 +88,11 @@ async function codeOfCluster(options: CodeOptions, context: CommandContext): Pro
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
   const seeds = [address, ...others.map((member) => member.address)]
   const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
-  return { code, ownKeys, flags }
+  // One that requires encryption hears no plain member: where it knows no mode, that fact is on its way.
+  const modes = (said.mode === 'require' ? [] : others).map(
+    (member) => readEncryption(fact(ENCRYPTION_FACT, member)).mode,
+  )
+  return { code, ownKeys, flags: [...unsealed(modes), ...flags] }
 }
 
 /** The key with which the agent `name` seals: the first one of its keyring. */

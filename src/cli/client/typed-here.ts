@@ -3,15 +3,15 @@
  * them at another one, perhaps of another cluster. The outputs of a call see to that, so that no message has to.
  */
 import { shellWord } from '../../base/shell-word.js'
-import type { CommandContext, Output } from '../command-context.js'
+import { exactly, type CommandContext, type Output } from '../command-context.js'
 
 /** Commands that ask no agent, or are typed where their files are. */
 const APART =
-  /^(agent|local|plan|contract|access|simulate|replay|version|token|completion|settings|cluster (code|recover)|key (new|check)|snapshot (list|status))\b/
+  /^(agent|local|plan|contract|access|simulate|replay|version|token|completion|settings|cluster recover|key (new|check)|snapshot (list|status))\b/
 /** Commands that ask an agent already, or only print a text, or run another program. */
 const NAMED = /^-|(^| )(help|--(api|help|version|))( |$)/
-/** Not one for the agent of another host: advice says so right behind it, as "on its host" or "on the host of n3". */
-const COMMAND = /`murmur ([^`\n]+)`(?! on \w+ host\b)/g
+/** Not one for the agent of another host: advice says so right behind it, as "on the host of n3" or "shows it on another host". */
+const COMMAND = /`murmur ([^`\n]+)`(?!(?: shows(?: it| the CODE)?)? on \w+ hosts?\b)/g
 
 /** @param api as it was given to this command, if it was */
 export function typedHere(text: string, api: string | undefined): string {
@@ -21,6 +21,28 @@ export function typedHere(text: string, api: string | undefined): string {
       ? whole
       : `\`murmur ${command} --api ${shellWord(api)}\``,
   )
+}
+
+/** Fields of events and previews that repeat what users gave: the value of a setting, a request, the words of a check. */
+const OF_USERS: ReadonlySet<string> = new Set(['why', 'wish', 'words'])
+
+/** An event or a preview with --api in its advice alone, to be printed `exactly`. */
+export function allTypedHere<T>(value: T, api: string | undefined): T
+export function allTypedHere(value: unknown, api: string | undefined): unknown {
+  if (typeof value === 'string') return typedHere(value, api)
+  if (Array.isArray(value)) return value.map((each: unknown) => allTypedHere(each, api))
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [
+      key,
+      OF_USERS.has(key) ? each : allTypedHere(each, api),
+    ]),
+  )
+}
+
+/** The context for a command whose standard output has values of users, and no advice. */
+export function verbatim(context: CommandContext): CommandContext {
+  return withOwn(context, { out: exactly(context.out) })
 }
 
 /** The context of a call, whose outputs add its --api to every command that is advised. JSON stays as it is. */

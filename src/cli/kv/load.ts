@@ -11,7 +11,7 @@ import type { RouteInput } from '../../client/question.js'
 import { ask, type CheckedAnswer } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { progressFor } from '../terminal/progress.js'
-import type { CommandContext } from '../command-context.js'
+import { exactly, type CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 import type { FileOptions, KvOptions } from './options.js'
 import { openRows, type FileRow, type RowsFile } from './rows-file.js'
@@ -184,7 +184,7 @@ export class Loading {
   }
 
   print(json: object, text: string): void {
-    this.context.out.write(`${this.options.json ? JSON.stringify(json, null, 2) : text}\n`)
+    exactly(this.context.out).write(`${this.options.json ? JSON.stringify(json, null, 2) : text}\n`)
   }
 
   /** Waits for a keyspace that was created a moment ago, and is not agreed on yet. */
@@ -403,23 +403,25 @@ const REQUEST_BYTES = 900 * 1024
  * key that comes twice in a portion the last row counts; a row that is larger than a request is a portion by itself.
  */
 async function* portionsOf(rows: RowsFile['rows']): AsyncGenerator<FileRow[], void> {
-  let portion = new Map<string, FileRow>()
-  let bytes = 0
-  let encoding: FileRow['encoding']
+  // One for each encoding: a snapshot, which has each key once, may change between them from row to row.
+  const open = new Map<FileRow['encoding'], { rows: Map<string, FileRow>; bytes: number }>()
   for await (const some of rows)
     for (const row of some) {
       const size = sizeOf(row)
-      const fits = bytes + size <= REQUEST_BYTES && row.encoding === encoding
-      encoding = row.encoding
-      if (portion.size >= ROWS || (portion.size > 0 && !fits)) {
-        yield [...portion.values()]
-        portion = new Map()
-        bytes = 0
+      let portion = open.get(row.encoding)
+      if (
+        portion === undefined ||
+        portion.rows.size >= ROWS ||
+        portion.bytes + size > REQUEST_BYTES
+      ) {
+        if (portion !== undefined) yield [...portion.rows.values()]
+        portion = { rows: new Map(), bytes: 0 }
+        open.set(row.encoding, portion)
       }
-      portion.set(row.key, row)
-      bytes += size
+      portion.rows.set(row.key, row)
+      portion.bytes += size
     }
-  if (portion.size > 0) yield [...portion.values()]
+  for (const portion of open.values()) yield [...portion.rows.values()]
 }
 
 /** The most bytes of a row that is not measured: as many as a request takes have room there. */

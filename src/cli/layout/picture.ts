@@ -3,6 +3,7 @@
  * at the foot what to do next. When rows are few, events give way first.
  */
 import type { WatchedCluster } from './watching.js'
+import { allTypedHere } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { eventLine } from './event.js'
 import { statusWithin } from './fitted-status.js'
@@ -35,7 +36,7 @@ export function pictureLines(
   const table = tableFor(picture, room, colours)
   const foot = footFor(picture, rows - head.length - table.length - trouble.length)
   const left = rows - head.length - table.length - trouble.length - foot.length - 2
-  const events = left < 1 ? [] : eventLines(picture.seen, left, colours)
+  const events = left < 1 ? [] : eventLines(picture, left, colours)
   return [...head, ...table, ...trouble, ...events, ...foot]
 }
 
@@ -64,8 +65,10 @@ function footFor(picture: Picture, room: number): readonly string[] {
   return whole ? ['', ...picture.foot] : picture.foot.slice(-1)
 }
 
-function eventLines(seen: WatchedCluster, room: number, colours: Colours): string[] {
+function eventLines({ seen, api }: Picture, room: number, colours: Colours): string[] {
   if (seen.events.length === 0) return []
-  const lines = seen.events.slice(-room).map((event) => eventLine(event, colours))
+  const lines = seen.events
+    .slice(-room)
+    .map((event) => eventLine(allTypedHere(event, api), colours))
   return ['', colours.bold('Last events'), ...lines]
 }

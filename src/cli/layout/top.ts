@@ -5,7 +5,7 @@
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
 import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import type { HeldLockAnswer } from '../../client/lock-answers.js'
-import { typedHere } from '../client/typed-here.js'
+import { allTypedHere, typedHere } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { clip, wrap } from '../terminal/clip.js'
 import { headlineOf, neededText, reserveText } from './headline.js'
@@ -51,7 +51,7 @@ export function topLines(look: TopLook, columns: number, rows: number, colours: 
   const foot = isLive ? ['', keysLine(look, colours)] : []
   const most = isLive ? SECTION : Infinity
   const sections = [
-    ...moveLines(answers, most, colours),
+    ...moveLines(allTypedHere(answers.moves, look.api), most, colours),
     ...lockLines(answers, look.now, most, colours),
   ]
   const room = Math.max(rows - head.length - foot.length, 3)
@@ -105,7 +105,7 @@ function summary({ seen }: TopLook, colours: Colours): string {
 }
 
 /** The movements and intents, each with what it waits for on a line below. */
-function moveLines({ moves }: TopAnswers, most: number, colours: Colours): string[] {
+function moveLines(moves: TopAnswers['moves'], most: number, colours: Colours): string[] {
   const rows = moves.moves.map(({ id, what, copies }) => {
     if (copies.length === 0) return [id, what]
     const fraction = copies.reduce((sum, copy) => sum + copy.fraction, 0) / copies.length

@@ -4,9 +4,10 @@ import { apiUrl, ask } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 import { questionFor } from '../../client/question.js'
 import { follow } from '../client/follow.js'
+import { typedHere } from '../client/typed-here.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
-import { apiFlag, runningAgents } from './cluster.js'
+import { apiFlag, apiOf, runningAgents } from './cluster.js'
 import { isRunning, lastWords } from './process.js'
 import type { LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
@@ -34,7 +35,8 @@ export async function untilOwner(
   )
   try {
     while (!stop.aborted) {
-      if (refused !== undefined) throw new CommandFailure(`${agent.name} is refused: ${refused}`)
+      if (refused !== undefined)
+        throw new CommandFailure(`${agent.name} is refused: ${typedHere(refused, apiOf(dir))}`)
       const asked = runningAgents(dir).find(({ name }) => name !== agent.name) ?? agent
       const status = await statusFrom(asked)
       if (status?.epoch === null) return

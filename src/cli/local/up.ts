@@ -7,6 +7,7 @@ import { splitAddress } from '../../base/address.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { alone } from '../alone.js'
 import { apiUrl } from '../client/api.js'
+import { allTypedHere } from '../client/typed-here.js'
 import { keyringIn } from '../key/keyring-work.js'
 import { eventLine } from '../layout/event.js'
 import { pictureLines } from '../layout/picture.js'
@@ -100,6 +101,8 @@ export class LocalUp {
           ? await this.showPicture(agents)
           : await this.printLines(agents)
     } finally {
+      // After a failure the timer of --for would keep this process alive.
+      this.stop.abort()
       await this.end(last)
     }
   }
@@ -148,7 +151,8 @@ export class LocalUp {
     let last = NOTHING_SEEN
     await watchCluster({
       ...this.watching((seen) => void (last = seen)),
-      heard: (event) => this.say(eventLine(event, this.colours)),
+      heard: (event) =>
+        this.say(eventLine(allTypedHere(event, apiOf(this.dir, this.context.cwd)), this.colours)),
     })
     return last
   }

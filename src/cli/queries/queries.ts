@@ -4,6 +4,7 @@ import type { QueryOptions } from '../asking.js'
 import { ask, asked, shortUrl } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped, MISSED } from '../client/follow.js'
+import { allTypedHere, verbatim } from '../client/typed-here.js'
 import { eventLine } from '../layout/event.js'
 import { readEvent } from '../layout/event-words.js'
 import { failureDetectorLines, gossipInfoLines } from '../layout/gossip.js'
@@ -171,7 +172,7 @@ export async function repair(options: QueryOptions, context: CommandContext): Pr
 }
 
 export async function gossipinfo(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/gossip', {}, options, context, gossipInfoLines)
+  await printAnswer('GET /v1/gossip', {}, options, verbatim(context), gossipInfoLines)
 }
 
 export async function failuredetector(
@@ -190,10 +191,10 @@ export async function events(options: EventOptions, context: CommandContext): Pr
     if (options.json) print(data, context)
     else if (event === undefined) context.err.write(MISSED)
     else if (event.level !== 'debug' || options.all === true)
-      print(eventLine(event, coloursFor(context)), context)
+      print(eventLine(allTypedHere(event, options.api), coloursFor(context)), context)
   }
 }
 
 function print(text: string, { out }: CommandContext): void {
-  out.write(`${text}\n`)
+  exactly(out).write(`${text}\n`)
 }

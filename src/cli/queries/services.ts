@@ -7,7 +7,8 @@ import { HEARD } from '../../cluster/reports/service-facts.js'
 import type { QueryOptions } from '../asking.js'
 import { ask, shortUrl } from '../client/api.js'
 import { followUntilStopped, MISSED } from '../client/follow.js'
-import { coloursFor, type Colours, type CommandContext } from '../command-context.js'
+import { typedHere } from '../client/typed-here.js'
+import { coloursFor, exactly, type Colours, type CommandContext } from '../command-context.js'
 import { wrongUse } from '../failure.js'
 import { eventLine } from '../layout/event.js'
 import { readEvent } from '../layout/event-words.js'
@@ -25,12 +26,15 @@ export async function listServices(
     throw wrongUse('--watch shows all services, or those of NAME: leave --tag away, or --watch.')
   const url = targetOf(options.api, context)
   const isPart = name !== undefined || options.tag !== undefined
+  const none = isPart
+    ? typedHere('No such services. `murmur services` shows all.', options.api)
+    : 'No services. `murmur agent --service web:8080` tells of one.'
   const print = (text: string): void => {
-    context.out.write(`${text}\n`)
+    exactly(context.out).write(`${text}\n`)
   }
   const list = async (): Promise<void> => {
     const { services } = await ask(url, 'GET /v1/services', { name, tag: options.tag })
-    if (options.json !== true) print(serviceLines(services, isPart, coloursFor(context)).join('\n'))
+    if (options.json !== true) print(serviceLines(services, none, coloursFor(context)).join('\n'))
     else if (options.watch !== true) print(JSON.stringify({ services }, null, 2))
   }
   if (options.watch !== true) return list()
@@ -48,14 +52,9 @@ export async function listServices(
   }
 }
 
-/** @param isPart whether others were left out */
-function serviceLines(
-  services: readonly ServiceLine[],
-  isPart: boolean,
-  colours: Colours,
-): string[] {
-  if (services.length === 0 && isPart) return ['No such services. `murmur services` shows all.']
-  if (services.length === 0) return ['No services. `murmur agent --service web:8080` tells of one.']
+/** @param none what is said in place of an empty table */
+function serviceLines(services: readonly ServiceLine[], none: string, colours: Colours): string[] {
+  if (services.length === 0) return [none]
   const sorted = [...allShown(services)].sort(
     (a, b) => natural(a.name, b.name) || natural(a.node, b.node) || natural(a.id, b.id),
   )

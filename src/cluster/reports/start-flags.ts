@@ -3,7 +3,7 @@ import { sayAll, type AdvisedStep } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import { USUAL_CLUSTER } from '../../gossip/identity.js'
-import type { GossipView, MemberView } from '../../gossip/view.js'
+import type { GossipView } from '../../gossip/view.js'
 import { keptIn } from '../changes/copy-fact.js'
 import type { Banned } from '../record/record.js'
 import { joiningAnew, whyBanned } from '../recovery-advice.js'
@@ -49,8 +49,9 @@ export function asTypedHere(
   // A node that is to leave a ring of its own knows nobody else: the advice names whom it met.
   const met = steps.flatMap((step) => (isStarting(step) ? (step.seeds ?? []) : []))
   const seeds = staying.length === 0 ? met : staying.slice(0, SEEDS).map(({ address }) => address)
+  const modes = live.map(({ facts }) => encryptionIn(facts).mode)
   const more = [
-    ...(hasKeys ? unsealed(live) : unkeyed(view.cluster, seeds)),
+    ...(hasKeys ? unsealed(modes) : unkeyed(view.cluster, seeds)),
     ...(data === undefined ? [] : [data]),
   ]
   return steps.map((step) => {
@@ -69,8 +70,8 @@ function untyped({ seeds: _, more: __, ...asked }: Starting): Starting {
 }
 
 /** With a code an agent encrypts, and hears nothing else: too early while others do not encrypt yet. */
-function unsealed(live: readonly MemberView[]): string[] {
-  const isPlain = live.some(({ facts }) => ['off', 'accept'].includes(encryptionIn(facts).mode))
+export function unsealed(modes: readonly string[]): string[] {
+  const isPlain = modes.some((mode) => ['off', 'accept'].includes(mode))
   return isPlain ? ['--encryption', 'accept'] : []
 }
 
