@@ -76,6 +76,9 @@ test('the grace period goes on over records that change no range, and begins ane
     const { record } = after(first, [wish])
     const own = copies.own({ clusterId: '', epoch: record.epoch })
     copies.drop(first.record, own, true, 0)
+    // Others tell of the next record before the disk here has it.
+    copies.drop(first.record, own, false, 1)
+    expect(copies.wakeAt).toBe(Infinity)
     copies.drop(record, own, true, MINUTE)
     return copies.droppableUnder(record) !== undefined
   }

@@ -241,7 +241,9 @@ export class MovedRows {
     const { epoch } = record
     if (this.empty || this.droppable?.epoch === epoch) return
     const held = this.due
-    this.due = undefined
+    // A node is unsure for a moment whenever others have the next record first.
+    const isPaused = held !== undefined && !sure && record.moves.length === 0
+    this.due = isPaused ? { ...held, isConfirmed: false } : undefined
     this.dropWaits = this.obstacle(record, sure)
     if (this.dropWaits !== null) return
     const drop = held?.drop.epoch === epoch ? held.drop : droppableIn(record, this.self)
