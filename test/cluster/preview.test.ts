@@ -75,3 +75,10 @@ test('a newcomer does not bring about a committee of which most are down', () =>
   expect(outlook([...called(1, 41), ...down], down, join)).toBe('waits')
   expect(outlook([...called(1, 41), ...down], down.slice(5), join)).toBe('done')
 })
+
+test('a newcomer that is down gets no vote that the ring would miss', () => {
+  const join = { kind: 'join', who: newcomer('n4') } as const
+  expect(outlook(called(1, 3), ['n3', 'n4'], join)).toBe('waits')
+  expect(outlook(called(1, 3), ['n3'], join)).toBe('done')
+  expect(outlook(called(1, 3), ['n4'], join)).toBe('done')
+})

@@ -384,3 +384,25 @@ test('a decommission that would freeze the ring waits, until the dead voter is r
   intend(world, n1, remove(n3))
   settle(world, [n1], (record) => membersIn(record).join() === 'n1')
 })
+
+test('of decommissions that are too many beside a dead node, only one waits', () => {
+  const { world, hosts } = founded(5, { seed: 1 })
+  const n1 = nth(hosts, 0)
+  kill(world, nth(hosts, 4))
+  for (const host of hosts.slice(1, 4)) intend(world, n1, leave(host))
+  settle(world, [n1], ({ members }) => members.length === 3)
+  world.run(1000)
+  expect(ringOf(n1).holds).toMatchObject([{ missing: [nth(hosts, 4).hostId] }])
+})
+
+test('a change that waited for a dead node and was cancelled is not said to wait', () => {
+  const { world, hosts } = founded(3, { seed: 1 })
+  const n1 = nth(hosts, 0)
+  kill(world, nth(hosts, 2))
+  intend(world, n1, leave(n1))
+  intend(world, n1, leave(nth(hosts, 1)))
+  world.run(1000)
+  intend(world, n1, { kind: 'cancel', move: nth(ringOf(n1).own, 0).id })
+  world.run(1000)
+  expect(ringOf(n1).holds).toHaveLength(1)
+})

@@ -137,7 +137,22 @@ export function strandedIn(
 ): Blocked[] {
   if (planned.kind === 'nothing') return []
   const unending = movesThatCannotEnd(record, planned, isAway, isMute)
-  return unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
+  const all = unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
+  const leave = lastLeaveIn(all, planned, isAway)
+  return leave === undefined ? all : [leave]
+}
+
+/** Leaves take voters from each other, and from the other changes of a plan: without the last one, these may go on. */
+function lastLeaveIn(
+  stranded: readonly Blocked[],
+  { taken }: NextRecord,
+  isAway: IsAway,
+): Blocked | undefined {
+  const last = taken.findLast(
+    ({ intent: { id, wish } }) =>
+      wish.kind === 'leave' && !isAway(wish.hostId) && stranded.some((each) => each.id === id),
+  )
+  return stranded.find(({ id }) => id === last?.intent.id)
 }
 
 /** The changes after which too few voters would be there: the ring could not even remove the dead any more. */
@@ -166,17 +181,19 @@ function changesThatFreeze(
 }
 
 /**
- * Who votes once a change has ended; nobody for one that cannot cost the majority. A leave can, and so can a change by which a
- * committee takes the place of all members, or gives way to them.
+ * Who votes once a change has ended; nobody for one that cannot cost the majority. A leave can, the join of a node that is down,
+ * and a change by which a committee takes the place of all members, or gives way to them.
  */
 function votersAfter(
-  { kind }: RingChange,
+  wish: RingChange,
   before: RingRecord,
   after: RingRecord,
   isAway: IsAway,
 ): readonly RecordMember[] {
   const hadCommittee = before.committee.length > 0
-  if (kind === 'join') return hadCommittee || after.committee.length === 0 ? [] : votersOf(after)
+  const seatsCommittee = !hadCommittee && after.committee.length > 0
+  if (wish.kind === 'join') return seatsCommittee || isAway(wish.who.hostId) ? votersOf(after) : []
+  const { kind } = wish
   if (kind !== 'leave' && !(kind === 'remove' && hadCommittee)) return []
   const going = new Set(
     after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),

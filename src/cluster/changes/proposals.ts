@@ -225,7 +225,9 @@ export class Proposals {
     const { peers } = this.parts
     // Nothing of this is proposed: people read the reasons.
     const current = heldNamedNow(held, peers)
-    if (peers.presenceRevision !== this.presenceRevision)
+    // An intent that was withdrawn may have been what others were stranded by.
+    const isWithdrawn = this.stranded.some(({ id }) => intents.every((it) => it.id !== id))
+    if (isWithdrawn || peers.presenceRevision !== this.presenceRevision)
       [this.stranded, this.presenceRevision] = [[], peers.presenceRevision]
     // What this node would object to as a voter, and what others have objected to a short while ago.
     const opposed = intents.flatMap((intent): Blocked[] => {
