@@ -178,7 +178,7 @@ describe('of an engine', () => {
   }
 
   /** An engine whose scans go on with these batches behind the last row: for longer than any case may wait. */
-  function endless(again: (last: readonly Entry[]) => readonly Entry[]): Engine {
+  function endless(again: (last: readonly Entry[]) => readonly Entry[]): Storage {
     return new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         let last: readonly Entry[] = []
@@ -202,6 +202,35 @@ describe('of an engine', () => {
       }
     })()
     await expect(tried(engine, 'takes an empty value')).rejects.toThrow('from a scan')
+  })
+
+  test('that is a store, and whose scans never end, its batches are not followed for ever', async () => {
+    const cases = casesOn(() => endless((last) => last))
+    const bounded = cases.find(({ name }) => name.startsWith('scans in bounded'))
+    await expect(bounded?.run()).rejects.toThrow('no more rows than were written')
+  })
+
+  test.each<[string, (change: Change) => readonly Change[]]>([
+    ['no deletions', (change) => (change.value === null ? [] : [change])],
+    [
+      'text',
+      ({ key, value }) => [{ key, value: value && Buffer.from(Buffer.from(value).toString()) }],
+    ],
+  ])('that has %s on its disk, that is what is wrong', async (_, stored) => {
+    const disk = new MemoryStorage()
+    const subject = new (class extends MemoryStorage {
+      override async write(changes: readonly Change[]): Promise<void> {
+        await Promise.all([super.write(changes), disk.write(changes.flatMap(stored))])
+      }
+
+      override async drop(span: Span): Promise<void> {
+        await Promise.all([super.drop(span), disk.drop(span)])
+      }
+    })()
+    const trial = { subject, reopen: () => Promise.resolve(disk), end: () => disk.close() }
+    const cases = engineContract(() => Promise.resolve(trial))
+    const reopening = cases.find(({ name }) => name.endsWith('a reopening'))
+    await expect(reopening?.run()).rejects.toThrow('what is there after a reopening')
   })
 
   test('whose first batch is empty nothing is wrong', async () => {
@@ -288,4 +317,18 @@ test('the contract fails a transport that never tells the maker of pieces that t
   const cases = rpcContract(() => Promise.resolve({ subject, end: nothing }))
   const leaving = cases.find(({ name }) => name.startsWith('tells the maker'))
   await expect(leaving?.run()).rejects.toThrow('to be told')
+})
+
+test('the contract fails a log that gives a record again and again, and does not follow it', async () => {
+  const nothing = (): Promise<void> => Promise.resolve()
+  const subject: Wal = {
+    ...{ first: 0, next: 0, trim: nothing, close: nothing, append: () => Promise.resolve(0) },
+    read: async function* () {
+      for (let i = 0; i < 100; i++) yield { position: 0, record: Uint8Array.of(1) }
+      await Promise.reject(new Error('it is still being read'))
+    },
+  }
+  const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
+  const reading = cases.find(({ name }) => name.startsWith('takes an empty record'))
+  await expect(reading?.run()).rejects.toThrow('each record once')
 })

@@ -283,6 +283,12 @@ async function dropsSpan(engine: Engine): Promise<void> {
 async function reopens(engine: Engine, reopen: () => Promise<Engine>): Promise<void> {
   await engine.write(numbered(50).map((key) => put(key, `value ${key}`)))
   await engine.drop({ from: bytes('20'), to: bytes('30') })
+  await engine.write([
+    removed('01'),
+    put('02', 'again'),
+    put('03', ''),
+    ...[0, 10, 255].map(single),
+  ])
   const before = await shown(engine, ALL_KEYS)
   // An engine that stores nothing has the same after a reopening as before.
   expectThat(before.length > 0, 'the rows that were written, found none')

@@ -40,6 +40,7 @@ async function boundedBatches(storage: Storage): Promise<void> {
     expectThat(batch.length > 0, 'no empty batch')
     expectThat(batch.length === 1 || size <= SCAN_BYTES, `a batch of at most ${SCAN_BYTES} bytes`)
     found.push(...batch.map(({ value }) => value.length))
+    expectThat(found.length <= sizes.length, 'no more rows than were written')
   }
   expectSame(found, sizes, 'the sizes of all values')
 }

@@ -126,7 +126,10 @@ async function likeAnArray(
 
 async function recordsFrom(wal: Wal, from: Position): Promise<Logged[]> {
   const found: Logged[] = []
-  for await (const logged of wal.read(from)) found.push(logged)
+  for await (const logged of wal.read(from)) {
+    expectThat(logged.position > (found.at(-1)?.position ?? -1), 'each record once, in order')
+    found.push(logged)
+  }
   return found
 }
 
