@@ -47,6 +47,8 @@ export class Agents {
   private last: string | undefined
   /** The host ids of the other agents by their URLs, as the cluster tells them; bounded by its members. */
   private others: ReadonlyMap<string, string> = new Map()
+  /** Whether `others` are those of a cluster with a ring. */
+  private knowsRing = false
   /** When `others` was last asked for. */
   private learned = -Infinity
   /** When agents said that they stop; bounded by those that are known. */
@@ -156,7 +158,12 @@ export class Agents {
     this.learned = now
     try {
       const response = await this.one(url, '/v1/gossip', { patience: 5000 })
-      this.others = doorsIn(v.parse(answers.gossip, await jsonIn(response)), url)
+      const table = v.parse(answers.gossip, await jsonIn(response))
+      const knowsRing = table.members.some(({ ring }) => ring !== null)
+      // An agent that was set up anew has not met the cluster, and the others are needed in its place.
+      if (this.knowsRing && !knowsRing) return
+      this.knowsRing = knowsRing
+      this.others = doorsIn(table, url)
     } catch {
       // Those that were named are known all the same.
     }

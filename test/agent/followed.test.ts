@@ -92,7 +92,9 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   const first = { bind: a.address, new: true }
   const refused = await start('a', first).catch((error: unknown) => error)
   expect(refused).toMatchObject({ code: 'new.again', message: expect.stringContaining(old) })
-  expect(refused).toMatchObject({ next: expect.stringContaining(`${old}, and without`) })
+  expect(refused).toMatchObject({
+    next: expect.stringContaining(`\`dataDir: ${old}\`, and without`),
+  })
   expect(refused).toMatchObject({ next: expect.stringContaining('join: CODE') })
   expect(existsSync(data)).toBe(false)
   // As an earlier release wrote it, which founded a ring there.

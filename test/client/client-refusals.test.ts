@@ -230,6 +230,25 @@ test.each([
   expect(played.writers).toEqual([port])
 })
 
+test('an agent that is set up anew, and has met nobody, does not make a client forget the others', async () => {
+  const played = new Played()
+  played.moods = ['answers', 'answers']
+  played.unlike = [{ ring: { epoch: 1, digest: 'd' } }]
+  const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
+  const ask = async (): Promise<void> => {
+    await client.description()
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  await ask()
+  played.moods = ['answers']
+  played.unlike = []
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 61_000)
+  await ask().finally(() => clock.mockRestore())
+  played.moods = ['is new', 'answers']
+  await client.put('k', 'x', 'v')
+  expect(played.writers).toEqual([2])
+})
+
 test('a watch goes on over an agent that starts anew, and is in no ring for a moment', async () => {
   const recordOf = (epoch: number): Response =>
     new Response(

@@ -1,6 +1,7 @@
 /** Which rows a snapshot has: all that a majority acknowledged, and none that all knew to be deleted. */
 import { expect, jest, test } from '@jest/globals'
 import { serveSnapshot } from '../../src/agent/api/snapshot.js'
+import { deferred } from '../../src/agent/system/deferred.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { known } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
@@ -213,4 +214,33 @@ test('an agent that reads only deleted rows for minutes is not silent', async ()
   expect(longest).toBeLessThan(30_000)
   const lines = text.trimEnd().split('\n')
   expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
+})
+
+test('nor is one that finds no row to save for minutes', async () => {
+  const late = deferred<undefined>()
+  const snapshots = {
+    holders: () => ({ there: [], away: [], short: [] }),
+    async *rowsOf() {
+      await late.promise
+      yield row('a')
+    },
+  }
+  const sources = { snapshots, record: () => sealed, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
+  let text = ''
+  const read = async (): Promise<void> => {
+    for await (const piece of body as AsyncIterable<Uint8Array>)
+      text += Buffer.from(piece).toString()
+  }
+  jest.useFakeTimers()
+  try {
+    const reading = read()
+    await jest.advanceTimersByTimeAsync(30_000)
+    expect(text).toMatch(/^\{.*\}\n +$/)
+    late.resolve(undefined)
+    await reading
+  } finally {
+    jest.useRealTimers()
+  }
+  expect(text).toMatch(/\n\{"rows":1\}\n$/)
 })

@@ -3,7 +3,7 @@
  * need not tell the agent.
  */
 import { advise } from '../../base/advice.js'
-import { X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'
 import { createSecureContext } from 'node:tls'
@@ -35,6 +35,7 @@ const DAY: Millis = 86_400_000
 const SOON: Millis = 14 * DAY
 const LAST_PART = 1 / 4
 const RENEW = 'Renew it: the agent reads its files again when they change.'
+const UNMATCHED = 'the key is of another kind than the certificate'
 /** Longest that the handshake of a client may take. */
 const HANDSHAKE: Millis = 5000
 
@@ -73,9 +74,19 @@ export async function openCertificate(
     ending = what
   }
 
+  const complain = ({ message, next }: OperatorError): void => {
+    const goes = isMatching(pair) ? 'continues with the former certificate' : 'answers nobody'
+    const complaint = `${message} The API ${goes}.`
+    if (complaint !== said) say('error', complaint)
+    said = complaint
+    const what = `${message.replace(/\.$/, '')}; its API ${goes}`
+    findings?.tell({ code: 'certificate.refused', grave: true, what, ...advise(next) })
+  }
+
   const look = async (): Promise<void> => {
     try {
       const next = await pairIn(files)
+      if (!isMatching(next)) throw unusable(files, UNMATCHED)
       const isSame = next.cert.equals(pair.cert) && next.key.equals(pair.key)
       pair = next
       if (!isSame) {
@@ -86,12 +97,7 @@ export async function openCertificate(
       findings?.over('certificate.refused')
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      const { message, next } = error
-      const complaint = `${message} The API continues with the former certificate.`
-      if (complaint !== said) say('error', complaint)
-      said = complaint
-      const what = `${message.replace(/\.$/, '')}; its API continues with the former one`
-      findings?.tell({ code: 'certificate.refused', grave: true, what, ...advise(next) })
+      complain(error)
     }
     warnOfEnd()
   }
@@ -101,6 +107,8 @@ export async function openCertificate(
     /** From now on the log and the doctor are told when it ends. */
     begin: (to: Findings): void => {
       findings = to
+      // No error at the start, for released agents started so.
+      if (!isMatching(pair)) complain(unusable(files, UNMATCHED))
       warnOfEnd()
     },
     /** When the certificate ends, in epoch milliseconds. */
@@ -143,11 +151,24 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
     createSecureContext(pair)
     return pair
   } catch (error) {
-    throw new OperatorError(
-      'certificate.refused',
-      `The certificate ${apiCert} with the key ${apiKey} cannot be used: ${errorText(error)}.`,
-      'Both are PEM files that belong together, and that the user of the agent can read.',
-      error,
-    )
+    throw unusable({ apiCert, apiKey }, errorText(error), error)
   }
+}
+
+/** OpenSSL compares a key only with a certificate of its own kind: it takes one of RSA beside one of ECDSA. */
+function isMatching({ cert, key }: Pair): boolean {
+  return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
+}
+
+function unusable(
+  { apiCert, apiKey }: CertificateFiles,
+  why: string,
+  cause?: unknown,
+): OperatorError {
+  return new OperatorError(
+    'certificate.refused',
+    `The certificate ${apiCert} with the key ${apiKey} cannot be used: ${why}.`,
+    'Both are PEM files that belong together, and that the user of the agent can read.',
+    cause,
+  )
 }

@@ -347,7 +347,7 @@ function lengthOf(batch: unknown): number {
 }
 
 /** Pieces of JSON, and spaces between them while the next one takes long. */
-async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     for (let next = pieces.next(); ;) {
       const piece = await within(next, QUIET)

@@ -9,7 +9,7 @@ import { keptIn } from '../../cluster/changes/copy-fact.js'
 import { keyspaceLabelled, nameIn, type RingRecord } from '../../cluster/record/record.js'
 import { factorText, type Replication } from '../../ring/replication.js'
 import { monotonic, wallTime } from '../system/clock.js'
-import { PIECE, textOf } from './kv.js'
+import { PIECE, spaced, textOf } from './kv.js'
 import { refuse, ringless } from './refusal.js'
 import type { ApiSources } from './sources.js'
 import { HttpAnswer } from './answer.js'
@@ -17,7 +17,7 @@ import { HttpAnswer } from './answer.js'
 /** Keeps a byte order mark at the beginning of a key: without it this would be the key of another row. */
 const KEY = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Milliseconds after which something is sent, though only deleted rows were read: a silent agent counts as gone. */
+/** Milliseconds after which something is sent, though only deleted rows were read: only then is a client missed that has gone. */
 const QUIET = 10_000
 
 /**
@@ -63,9 +63,8 @@ export function serveSnapshot(
     }),
     config: Object.fromEntries(record.config.map(({ name, value }) => [name, value])),
   }
-  return new HttpAnswer(200, piecesOf(head, rows, record, tellsShort ? damaged : []), {
-    'content-type': 'application/x-ndjson',
-  })
+  const pieces = spaced(piecesOf(head, rows, record, tellsShort ? damaged : []))
+  return new HttpAnswer(200, pieces, { 'content-type': 'application/x-ndjson' })
 }
 
 function keepsRows({ members }: RingRecord, sources: ApiSources): boolean {
@@ -88,7 +87,9 @@ async function* piecesOf(
   damaged: Iterable<string>,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
-  let text = `${JSON.stringify(head)}\n`
+  // At once, so that no space stands before it.
+  yield utf8.encode(`${JSON.stringify(head)}\n`)
+  let text = ''
   let count = 0
   let sentAt = monotonic()
   try {

@@ -25,11 +25,13 @@ export function isGiven({ of }: Origins, setting: string): boolean {
   return Object.hasOwn(of, setting)
 }
 
+/** A word in the quotes of a shell, or a bare one without the punctuation behind it. */
+const WORD = /(?:'[^']*'|\\')+|[\w/.~[](?:[^\s`']*[\w/\]])?/
 /**
- * Messages name settings by their flags, with or without what follows: `--bind HOST:PORT`. Dashes within a word are those of
- * a name or a path.
+ * Messages name settings by their flags, with or without a value: `--bind HOST:PORT`, `--dc dc1`. Dashes within a word are
+ * those of a name or a path.
  */
-const FLAG = /(?<![^\s(`])--([a-z][a-z-]*[a-z])(?: ([A-Z][A-Z:]+)\b)?/g
+const FLAG = new RegExp(`(?<![^\\s(\`])--([a-z][a-z-]*[a-z])(?: (${WORD.source}))?`, 'g')
 
 /** What somebody types. Its flags are right as they are, whoever started the agent. */
 const COMMAND = /(`murmur [^`]*`)/
@@ -58,15 +60,21 @@ function keyOf(flag: string): string {
 }
 
 function renamed({ usual, of }: Origins, message: string): string {
-  return message.replace(FLAG, (flag, name: string, shape: string | undefined) => {
+  return message.replace(FLAG, (flag, name: string, word: string | undefined) => {
     const key = keyOf(name)
     const origin = of[key] ?? usual
     if (origin === 'flag' || flagName(key) !== `--${name}`) return flag
-    if (typeof origin === 'object' && 'variable' in origin)
-      return shape === undefined ? origin.variable : `${origin.variable}=${shape}`
-    const said = shape === undefined ? key : `${key}: ${shape}`
-    return origin === 'program' ? `\`${said}\`` : `\`${said}\` in ${origin.file}`
+    // A word of small letters may be the next one of the sentence, so it stays where it is.
+    if (word !== undefined && /^[a-z]+$/.test(word)) return `${written(origin, key)} ${word}`
+    return written(origin, key, word)
   })
+}
+
+function written(origin: Exclude<Origin, 'flag'>, key: string, value?: string): string {
+  if (typeof origin === 'object' && 'variable' in origin)
+    return value === undefined ? origin.variable : `${origin.variable}=${value}`
+  const said = value === undefined ? key : `${key}: ${value}`
+  return origin === 'program' ? `\`${said}\`` : `\`${said}\` in ${origin.file}`
 }
 
 /** An operator's mistake in the words of whoever made it; anything else as it is. */

@@ -7,6 +7,7 @@ import * as v from 'valibot'
 import type { RestoredRing } from '../../cluster/durable-ring.js'
 import { memberOf, type RecordMember, tokensOfWeight } from '../../cluster/record/record.js'
 import type { Address } from '../../base/machine.js'
+import { shellWord } from '../../base/shell-word.js'
 import type { HostId } from '../../gossip/identity.js'
 import { OperatorError } from '../failure.js'
 
@@ -71,7 +72,7 @@ function refusal(
   changed: readonly (keyof RingPlace)[],
 ): OperatorError {
   const flags = (place: RingPlace): string =>
-    changed.map((key) => `--${key} ${place[key]}`).join(' ')
+    changed.map((key) => `--${key} ${shellWord(String(place[key]))}`).join(' ')
   return new OperatorError(
     'place.changed',
     `This node is a member of the ring with ${flags(held)}, and was started with ${flags(given)}.`,

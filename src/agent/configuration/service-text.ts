@@ -26,18 +26,18 @@ export function readService(text: string): ServiceSetting | string {
   if (name === '') return `${JSON.stringify(text)} is no service, give NAME:PORT`
   const [words = '', command] = rest.split(/(?:^| )command=(.*)/s)
   const tags: string[] = []
-  const texts: Record<string, string> = {}
-  const fields: Record<string, unknown> = { name, port: Number(port), tags, texts }
+  const texts = new Map<string, string>()
+  const fields: Record<string, unknown> = { name, port: Number(port), tags }
   if (host !== undefined) fields['host'] = host.replace(/^\[(.*)\]$/, '$1')
   for (const word of words.split(/\s+/).filter((each) => each !== '')) {
     const [, key = '', value = ''] = /^([^=]+)=(.*)$/s.exec(word) ?? []
     if (key === 'tag') tags.push(value)
-    else if (key.startsWith('text.')) texts[key.slice('text.'.length)] = value
+    else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
     else if (key === 'http' || key === 'https') fields[key] = value
     else if (key === 'every' || key === 'heartbeat') fields[key] = Number(value)
     else return `${JSON.stringify(word)} says nothing of a service, give ${WORDS}`
   }
-  const read = v.safeParse(wishes.service, fields)
+  const read = v.safeParse(wishes.service, { ...fields, texts: Object.fromEntries(texts) })
   if (read.success) return { ...read.output, ...(command !== undefined && { command }) }
   const [{ path = [], message }] = read.issues
   return `${path.map(({ key }) => String(key)).join('.')} of ${JSON.stringify(text)}: ${message}`

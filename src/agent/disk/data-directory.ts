@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
+import { shellWord } from '../../base/shell-word.js'
 import { say } from '../../base/advice.js'
 import { StorageError, type StorageTrouble } from '../../rows/storage.js'
 import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
@@ -229,7 +230,7 @@ function foreign(directory: string, theirs: string, cluster: string): OperatorEr
   return new OperatorError(
     'data.foreign',
     `The data directory ${directory} belongs to the cluster ${theirs}, not to ${cluster}.`,
-    `Give --cluster ${theirs}. A node of ${cluster} on this host needs a --data-dir of its own.`,
+    `Give --cluster ${shellWord(theirs)}. A node of ${cluster} on this host needs a --data-dir of its own.`,
   )
 }
 

@@ -1,6 +1,7 @@
 /** The API over HTTPS: its certificate is renewed by changing a file, and the command speaks it. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
+import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { connect, type TLSSocket } from 'node:tls'
@@ -128,6 +129,21 @@ test('files that do not belong together start no agent', async () => {
     code: 'certificate.refused',
     message: 'A certificate was given without its key.',
   })
+})
+
+test('a key of another kind than the certificate is told of, and replaces no pair that serves', async () => {
+  const { privateKey } = generateKeyPairSync('ed25519')
+  const half = { ...first, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) }
+  const isSaid = (text: string) => () => words.some((each) => each.includes(text))
+  await keep(half)
+  // Released agents started so.
+  const started = await start()
+  await until(isSaid('The API answers nobody'))
+  await keep(first)
+  await until(isSaid('The API has the certificate'))
+  await keep(half)
+  await until(isSaid('continues with the former certificate'))
+  expect(await shownBy(started)).toBe('murmur.test')
 })
 
 test('the command asks over HTTPS with a token, and holds locks so', async () => {

@@ -67,8 +67,11 @@ async function forget(): Promise<void> {
 test('a member does not start with what was changed, and is told the way out', async () => {
   await found()
   for (const [changed, says] of [
-    [{ dc: 'dc2' }, /with `dc` dc1, and was started with `dc` dc2/],
-    [{ rack: 'r9', tokens: 4 }, /rack1 `tokens` 16, and was started with `rack` r9 `tokens` 4/],
+    [{ dc: 'dc2' }, /with `dc: dc1`, and was started with `dc: dc2`/],
+    [
+      { rack: 'r 9', tokens: 4 },
+      /rack1` `tokens: 16`, and was started with `rack: 'r 9'` `tokens: 4`/,
+    ],
   ] as const) {
     const error: unknown = await start(changed).catch((thrown: unknown) => thrown)
     expect(error).toMatchObject({
