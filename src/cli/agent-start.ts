@@ -6,11 +6,16 @@ import { errorInWordsOf } from '../agent/configuration/origins.js'
 import { CommandFailure, wrongUse } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
-/** Runs an agent to its end. @throws {CommandFailure} where a setting is not valid, or the agent failed */
+/**
+ * Runs an agent to its end.
+ *
+ * @returns whether it had a `--program`, which may still be at work
+ * @throws {CommandFailure} where a setting is not valid, or the agent failed
+ */
 export async function startAgent(
   { check, ...flags }: Record<string, unknown>,
   context: CommandContext,
-): Promise<void> {
+): Promise<boolean> {
   const loaded = await loadConfiguration({
     flags,
     env: context.env,
@@ -25,13 +30,14 @@ export async function startAgent(
       },
     )
     context.out.write(`${lines.join('\n')}\n`)
-    return
+    return false
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
   const exitCode = await agentProcess(loaded.configuration, process, loaded)
   // The agent's log has said what went wrong.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
+  return loaded.configuration.program !== ''
 }
 
 /** All problems at once, each on its line. */

@@ -102,7 +102,7 @@ export interface Storage extends Engine {
   getEach?(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[] | undefined>
   /** The digest of the entries of a span, in order. */
   digest(span: Span): Promise<Digest>
-  /** Gives the room of deleted entries between two keys back to the disk, unless a scan still sees them. Absent: it needs no such call. */
+  /** Gives the room of deleted entries between two keys back to the disk; later, where a scan still sees them. Absent: it needs no such call. */
   compact?(from: Uint8Array, to: Uint8Array): Promise<void>
   /** It never refuses a write for one of its rows: a write that fails need not be tried in parts. */
   readonly takesAnyRow?: true

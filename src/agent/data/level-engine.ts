@@ -9,6 +9,7 @@ import {
 } from '../../rows/storage.js'
 import { isFreeing } from '../../rows/freeing.js'
 import { after } from '../system/clock.js'
+import { deferred } from '../system/deferred.js'
 import {
   bytesOf,
   storageError,
@@ -37,6 +38,10 @@ interface Wanted {
 export class LevelEngine implements Engine {
   private readonly file: LevelFile
   private wanted: Wanted[] = [] // bounded by those who wait for them
+  /** The ends of the scans under way; bounded by those. */
+  private readonly scans = new Set<Promise<undefined>>()
+  /** The last compaction. The next one waits for it, for each holds up one of Node's few threads. */
+  private compacted: Promise<void> = Promise.resolve()
 
   constructor(file: LevelFile) {
     this.file = file
@@ -89,6 +94,8 @@ export class LevelEngine implements Engine {
     const iterator = await this.file.read((level) =>
       Promise.resolve(iteratorOver(level, { from, to })),
     )
+    const end = deferred<undefined>()
+    this.scans.add(end.promise)
     try {
       for (;;) {
         const read = await this.file.read(() => iterator.nextv(ENTRIES))
@@ -96,8 +103,23 @@ export class LevelEngine implements Engine {
         yield* batchesOf(read.map(([key, value]) => ({ key, value })))
       }
     } finally {
-      await iterator.close()
+      await iterator.close().finally(() => {
+        this.scans.delete(end.promise)
+        end.resolve(undefined)
+      })
     }
+  }
+
+  /**
+   * Compacts once the scans under way have ended: LevelDB would write all that they see anew, beside the files that they
+   * read. The caller does not wait for scans, as a copy may take hours.
+   */
+  async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    this.compacted = Promise.all([this.compacted, ...this.scans])
+      .then(() => this.file.read((level) => level.compactRange(from, to)))
+      // The store was closed meanwhile, or cannot be opened: its writes tell of that.
+      .catch(() => undefined)
+    if (this.scans.size === 0) await this.compacted
   }
 
   drop(span: Span): Promise<void> {

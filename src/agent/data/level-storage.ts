@@ -26,10 +26,13 @@ const PAUSE = 5
 export class LevelStorage extends SummedStorage {
   readonly takesAnyRow = true
   private readonly file: LevelFile
+  private readonly level: LevelEngine
 
   private constructor(file: LevelFile, hasOlder: boolean) {
-    super(new LevelEngine(file), hasOlder)
+    const level = new LevelEngine(file)
+    super(level, hasOlder)
     this.file = file
+    this.level = level
   }
 
   /** @throws {StorageError} locked, damaged, full or failed; nothing was overwritten */
@@ -87,7 +90,7 @@ export class LevelStorage extends SummedStorage {
 
   /** By itself LevelDB compacts only as more is written, and a deletion writes next to nothing. */
   compact(from: Uint8Array, to: Uint8Array): Promise<void> {
-    return this.file.read((level) => level.compactRange(from, to))
+    return this.level.compact(from, to)
   }
 
   probe(): Promise<void> {

@@ -113,17 +113,23 @@ export class Cleaner {
   ): Promise<Span | undefined> {
     let { from } = span
     let bytes = 0
-    for await (const batch of this.parts.storage.scan(span)) {
-      const last = batch[batch.length - 1]
-      if (last === undefined || !may()) return undefined
-      if (this.parts.isRead?.() === true) throw new Error('a snapshot needs these rows')
-      await this.parts.pace.take(sizeOf(batch))
-      const next = behind(span, last.key).from
-      for (const owner of owners) await this.hand({ from, to: next }, batch, owner, may)
-      if (await this.parts.versions.remove(batch, may)) this.counts.dropped += batch.length
-      from = next
-      bytes += sizeOf(batch)
-      if (bytes >= PIECE) break
+    try {
+      for await (const batch of this.parts.storage.scan(span)) {
+        const last = batch[batch.length - 1]
+        if (last === undefined || !may()) return undefined
+        if (this.parts.isRead?.() === true) throw new Error('a snapshot needs these rows')
+        await this.parts.pace.take(sizeOf(batch))
+        const next = behind(span, last.key).from
+        for (const owner of owners) await this.hand({ from, to: next }, batch, owner, may)
+        if (await this.parts.versions.remove(batch, may)) this.counts.dropped += batch.length
+        from = next
+        bytes += sizeOf(batch)
+        if (bytes >= PIECE) break
+      }
+    } catch (error) {
+      // Deletions take room until they are compacted: they may be what has filled the disk.
+      if (bytes > 0) await this.parts.storage.compact?.(span.from, from)
+      throw error
     }
     if (bytes >= PIECE_LEAST) await this.parts.storage.compact?.(span.from, from)
     return bytes >= PIECE ? { from, to: span.to } : undefined

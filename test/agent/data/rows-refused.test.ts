@@ -113,6 +113,39 @@ test('the room of rows that the cleaner deletes goes back to the disk', async ()
   await storage.close()
 })
 
+test('also where a scan still sees them: once that has ended', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  await storage.write(rows(10).map(({ key }) => ({ key, value: randomBytes(100_000) })))
+  // From LevelDB's memory into its files.
+  await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+  const scan = storage.scan(ALL_ROWS)[Symbol.asyncIterator]()
+  await scan.next()
+  await storage.drop(ALL_ROWS)
+  await storage.compact(ALL_ROWS.from, Uint8Array.of(255))
+  await scan.return?.()
+  // It comes after the one before, and covers no row.
+  await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
+  expect(await storage.size()).toBeLessThan(100_000)
+  await storage.close()
+})
+
+test('deletions that have used up the room are compacted, however few they are', async () => {
+  const storage = new MemoryStorage()
+  const stage = new Stage()
+  const compacted = deferred<Uint8Array>()
+  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> =>
+    Promise.resolve(compacted.resolve(to))
+  const { cleaner } = await stage.add('a', Object.assign(storage, { compact }))
+  await storage.write(rows(10, 100_000))
+  const write = storage.write.bind(storage)
+  storage.write = (changes) =>
+    cleaner.counts.dropped === 0 ? write(changes) : Promise.reject(new Error('full'))
+  cleaner.begin({ kind: 'ring.drop', epoch: stage.epoch, spares: [], keyspaces: [] })
+  expect((await storage.digest({ ...ALL_ROWS, to: await compacted.promise })).entries).toBe(0)
+  expect(cleaner.counts.dropped).toBeLessThan(10)
+  await stage.end()
+})
+
 test('a disk on which no write returns is told of, until one does', async () => {
   const { told, findings, health } = listener()
   const file = await LevelFile.open(directory, { reserve: 0, patience: 5, heard: health.hear })

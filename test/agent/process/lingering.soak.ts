@@ -18,3 +18,18 @@ test('also where its program has left a timer running', async () => {
     await cluster.close()
   }
 }, 120_000)
+
+test('but a program finishes its work after a stop that was asked for', async () => {
+  await buildCommand()
+  const cluster = new LiveCluster(60_000)
+  const program = join(cluster.folder, 'program.mjs')
+  const work = 'await agent.stop(); setTimeout(() => console.log("saved"), 11_000)'
+  writeFileSync(program, `export default async (agent) => { ${work} }`)
+  const places = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
+  try {
+    const ended = await cluster.murmur('agent', ...places, '--program', program)
+    expect(ended).toMatchObject({ code: 0, out: expect.stringContaining('saved') })
+  } finally {
+    await cluster.close()
+  }
+}, 120_000)
