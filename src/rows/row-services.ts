@@ -207,6 +207,7 @@ export class RowServices {
         await time.sleep(REGAIN_LOOK, stop)
     }
     this.catchUp.lacks(true)
+    this.answers.leaveRounds()
     await waitFor(async () => {
       await versions.bind([ALL_ROWS], ({ promise }) => ({ promise, floor: 0 }))
       return true

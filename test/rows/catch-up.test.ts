@@ -3,6 +3,9 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
+import { known } from '../../src/base/assert.js'
+import { piecesOf } from '../../src/rows/repair/piece.js'
+import { REPAIR_LEVEL } from '../../src/cluster/record/features.js'
 import { CatchUp } from '../../src/rows/repair/catch-up.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { RpcError, UNKNOWN_SERVICE } from '../../src/base/rpc.js'
@@ -185,20 +188,11 @@ test('a node that keeps no range any more waits for no proof', async () => {
   expect(said).toEqual([GENERATION])
 })
 
-test('lost rows are not back before the movements have ended that were under way', async () => {
+/** Those of n1, which reach nobody. */
+async function servicesWith(sleep: () => Promise<void>) {
   const nothing = (): undefined => undefined
   const node = { records: [withKeyspace(bare)], trusted: true, isPresent: () => true }
   const sight = new NodeSight({ ...node, addressOf: nothing, time: () => STARTED }, idOf('n1'), '')
-  const { record } = withKeyspace(bare)
-  const moving = (id: string): void => {
-    const moves = [{ id }] as unknown as typeof record.moves
-    jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...record, moves })
-  }
-  let looks = 0
-  const sleep = (): Promise<void> => {
-    looks++
-    return turn()
-  }
   const stored = new MemoryStorage()
   const files = { write: () => Promise.resolve(), after: machineClock.after, wall: () => NOW }
   const services = new RowServices({
@@ -214,6 +208,36 @@ test('lost rows are not back before the movements have ended that were under way
     ...{ life: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
     onEarlier: nothing,
   })
+  return { services, sight }
+}
+
+test('a round that began before rows were lost raises no floor', async () => {
+  const { services, sight } = await servicesWith(turn)
+  const record = { ...withKeyspace(bare).record, features: REPAIR_LEVEL }
+  jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
+  const { keyspace, range } = known(piecesOf(record, idOf('n1'), 1)[0], 'a piece')
+  const round = { epoch: record.epoch, by: idOf('n2'), to: idOf('n1'), keyspace, range }
+  const times = { promise: NOW, upTo: NOW, floor: 0 }
+  const raise = { ...round, ...times, life: 1, request: { kind: 'raise' } } as const
+  expect(await services.answers.said(raise)).toEqual({ kind: 'raised' })
+  void services.regain()
+  const answer = await services.answers.said(raise)
+  await services.close()
+  expect(answer).toBeUndefined()
+})
+
+test('lost rows are not back before the movements have ended that were under way', async () => {
+  const { record } = withKeyspace(bare)
+  const moving = (id: string): void => {
+    const moves = [{ id }] as unknown as typeof record.moves
+    jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...record, moves })
+  }
+  let looks = 0
+  const sleep = (): Promise<void> => {
+    looks++
+    return turn()
+  }
+  const { services, sight } = await servicesWith(sleep)
   // Repair has proved all that this node keeps so far.
   const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
   jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])

@@ -63,9 +63,16 @@ export class RepairAnswers implements Answering {
   /** Tombstones dropped since the start. */
   forgotten = 0
   private readonly parts: RepairParts
+  private life: number
 
   constructor(parts: RepairParts) {
     this.parts = parts
+    this.life = parts.life
+  }
+
+  /** Takes no further part in the rounds under way, as after a restart: the rows that they have seen may be gone. */
+  leaveRounds(): void {
+    this.life++
   }
 
   async said(question: Question): Promise<RepairAnswer | undefined> {
@@ -80,7 +87,7 @@ export class RepairAnswers implements Answering {
   }
 
   private takesPart(question: Question): boolean {
-    return objectionToRound(question, this.parts.sight, this.parts.life) === undefined
+    return objectionToRound(question, this.parts.sight, this.life) === undefined
   }
 
   private async answer(question: Question): Promise<RepairAnswer> {
@@ -90,7 +97,7 @@ export class RepairAnswers implements Answering {
         await this.promise(question)
         return {
           kind: 'sketches',
-          life: this.parts.life,
+          life: this.life,
           sketches: await this.sketched(question, request.parts),
         }
       case 'filter': {
