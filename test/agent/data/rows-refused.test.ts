@@ -133,8 +133,10 @@ test('deletions that have used up the room are compacted, however few they are',
   const storage = new MemoryStorage()
   const stage = new Stage()
   const compacted = deferred<Uint8Array>()
-  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> =>
-    Promise.resolve(compacted.resolve(to))
+  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> => {
+    compacted.resolve(to)
+    return Promise.resolve()
+  }
   const { cleaner } = await stage.add('a', Object.assign(storage, { compact }))
   await storage.write(rows(10, 100_000))
   const write = storage.write.bind(storage)
