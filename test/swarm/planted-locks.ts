@@ -269,8 +269,8 @@ export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a writer is told that another was first, while a voter still has its change',
     file: 'cluster/locks/texts.ts',
-    right: `after !== null && at > 0 && writing.tried === undefined`,
-    wrong: `after !== null && at > 0`,
+    right: `after !== null && hasText && writing.tried === undefined`,
+    wrong: `after !== null && hasText`,
   },
   {
     bug: 'whoever begins to wait for a text is told an earlier change, which this agent hears of late',

@@ -461,7 +461,8 @@ export class Texts {
     const changes = value.kept?.changes ?? []
     const stands = fate === 'made'
     const replaces = !stands && value.token === after
-    if (!stands && !replaces && after !== null && at > 0 && writing.tried === undefined) {
+    const hasText = value.token > 0
+    if (!stands && !replaces && after !== null && hasText && writing.tried === undefined) {
       // Another agent was first. The caller is told its text, once a majority is known to have that. If this
       // change was proposed before, a voter may still have it, and another agent may complete it. Then this
       // ballot decides on the text of the other agent first.

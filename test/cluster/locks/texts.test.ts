@@ -330,3 +330,9 @@ test('a voter with a change that was never made wakes who waits for a change onl
   world.run(3000)
   expect(stage.answer(waits)).toBeUndefined()
 })
+
+test('whoever would replace a text that a recovery has emptied is told the empty one', () => {
+  const stage = new TextStage(5, 3)
+  for (const by of ['n4', 'n5'])
+    expect(stage.write(by, 7, 'late')).toMatchObject({ made: false, token: 0, text: '' })
+})
