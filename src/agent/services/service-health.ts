@@ -84,6 +84,11 @@ export class ServiceHealth {
     this.draining = isDraining
   }
 
+  /** Whether it was told to drain, and has not been seen to end since. */
+  get drains(): boolean {
+    return this.draining && this.isOpen !== false
+  }
+
   standing(now: Millis): ServiceStanding {
     if (this.draining) return { state: 'draining', words: '' }
     const { isWell } = this

@@ -153,8 +153,11 @@ export class Services {
       if (setting.forget !== undefined) before.absentSince = undefined
       return this.tellServices()
     }
-    before?.close()
     const reached = this.hostOf(setting)
+    // A drain outlasts other checks, as Patroni has them for each role, and ends with the process.
+    if (before?.drainsAt(reached, port)) this.lookUp(this.listeners.lookAnew(monotonic()))
+    const drains = before?.drainsAt(reached, port) === true
+    before?.close()
     // The kernel knows no names.
     const listeners =
       isHere(reached) && isIP(reached) !== 0 ? this.listeners.look(monotonic()) : undefined
@@ -162,6 +165,7 @@ export class Services {
     const watched = new WatchedService(service, setting, reached, isSeen, () => this.tellHealth())
     watched.isAsked = !isOwn
     this.watched.set(id, watched)
+    if (drains) watched.say('draining', '')
     if (listeners !== undefined) watched.look(listeners)
     // Its state is told before it, so nobody takes it for up before it is.
     this.tellHealth()

@@ -88,6 +88,11 @@ export class WatchedService {
     return state === 'up' ? undefined : { id: this.service.id, state, words }
   }
 
+  /** Whether what listens at this place is this service, and drains. */
+  drainsAt(host: string, port: number): boolean {
+    return this.health.drains && host === this.host && port === this.service.port
+  }
+
   /** For how long `unwell` has found that it does not work. */
   absence(now: Millis): Millis {
     return now - (this.absentSince ?? now)

@@ -256,3 +256,19 @@ test('services that the disk has refused are written when they are told again', 
   rmSync(directory, { recursive: true })
   expect(ids).toEqual(['web'])
 })
+
+test('one that drains goes on so with another check, and not as another process or at another port', async () => {
+  const db = { name: 'db', port, heartbeat: 60 }
+  services.add('db', db)
+  services.say('db', 'draining', '')
+  services.add('db', { ...db, heartbeat: 30 })
+  expect(unwell()).toEqual(['db draining'])
+  server.close()
+  server = createServer()
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  services.add('db', db)
+  expect(unwell()).toEqual(['db starting'])
+  services.say('db', 'draining', '')
+  services.add('db', { ...db, port: port + 1 })
+  expect(unwell()).toEqual(['db starting'])
+})
