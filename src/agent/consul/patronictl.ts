@@ -1,11 +1,17 @@
+import { shellWord } from '../../base/shell-word.js'
+
 /**
- * A call of patronictl, as advice. It takes the namespace from its file alone, so with the usual file it would reach the
- * database of the same name in the usual namespace.
+ * A call of patronictl for one database, as advice. It takes the namespace from its file alone, so with the usual file it would
+ * reach the database of the same name in the usual namespace.
  *
- * @param key any of the database, or its folder
+ * @param folder of the database's keys: its namespace, which may have any number of parts, its scope, and with Citus its group
  */
-export function patronictl(key: string, words: string): string {
-  return key.startsWith('service/')
-    ? `\`patronictl -c /etc/patroni/config.yml ${words}\``
-    : `\`patronictl -c FILE ${words}\` (FILE has the settings of this database's Patroni, with its namespace)`
+export function patronictl(folder: string, words: string): string {
+  const parts = folder.split('/').filter((part) => part !== '')
+  const isGroup = parts.length > 2 && /^\d+$/.test(parts.at(-1) ?? '')
+  const group = isGroup ? ` --group ${parts.pop()}` : ''
+  const call = `${words} ${shellWord(parts.pop() ?? '')}${group}`
+  return parts.join('/') === 'service'
+    ? `\`patronictl -c /etc/patroni/config.yml ${call}\``
+    : `\`patronictl -c FILE ${call}\` (FILE has the settings of this database's Patroni, with its namespace)`
 }

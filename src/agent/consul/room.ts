@@ -36,7 +36,8 @@ export function fitted(before: Document, after: Document): { document: Document;
   const text = textOf(after)
   const isVital = after.terms !== before.terms || after.sessions !== before.sessions
   let excess = isVital ? utf8Length(text) - TEXT_BYTES : 0
-  if (excess <= 0) return { document: after, text }
+  // A large change may have come together with a renewal, and gets no room by that.
+  if (excess <= 0 || excess > SMALL) return { document: after, text }
   const kept = new Set(after.terms)
   const endOf = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
   for (const term of [...kept].sort((a, b) => endOf(a) - endOf(b))) {
@@ -54,8 +55,8 @@ export function largestIn({ keys }: Document): string {
   return sizes.sort((a, b) => b.size - a.size)[0]?.key ?? ''
 }
 
-/** The database and the kind of a key: `service/shop/history`, or `service/shop/members/NAME` of a member; without `service` where the namespace is `/`. */
-const PARTS = /^(?:[^/]+\/)?(?!members\/)(.+?)\/(members\/[^/]+|[^/]+)$/
+/** The key of a history, such as `service/shop/history`, with the folder of its database. A member may be called so too. */
+const HISTORY = /^(.+)(?<!\/members)\/history$/
 
 /**
  * The finding; undefined while there is room enough.
@@ -71,14 +72,14 @@ export function fullFinding(
 ): Finding | undefined {
   if (size < NEARLY) return undefined
   const largest = largestIn(document)
-  const [, database = '', kind = ''] = PARTS.exec(largest) ?? []
+  const [, folder] = HISTORY.exec(largest) ?? []
   // In steps of ten per cent, so that the finding stays the same with most changes.
   const share = Math.floor((size / ROOM) * 10) * 10
   const what = `the store of Patroni is ${Math.min(share, 100)} % full; its largest key is ${largest}`
   const token = asksForTokens ? "-H 'X-Consul-Token: TOKEN' " : ''
   const next =
-    kind === 'history'
-      ? `Say ${patronictl(largest, `edit-config -s max_timelines_history=20 ${database}`)}, ` +
+    folder !== undefined
+      ? `Say ${patronictl(folder, 'edit-config -s max_timelines_history=20')}, ` +
         `then on the host of this agent \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
         `${asksForTokens ? ', with the TOKEN of Patroni' : ''}: Patroni writes it again.`
       : // The database with the largest key is probably alive, so the command does not name it.

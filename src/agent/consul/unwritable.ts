@@ -55,16 +55,15 @@ export function unwritable(
       return [{ ...says(why), grave: true, next: outage.next, steps: outage.steps }]
     }
     if (document.keys.has(`${folder}leader`)) return []
-    const scope = shellWord(database.replace(/^[^/]*\//, ''))
     if (keysAt(document, `${folder}members/`, true).length === 0) {
-      const next = `Start Patroni on its hosts. If the database is gone for good, ${patronictl(folder, `remove ${scope}`)} ends this finding.`
+      const next = `Start Patroni on its hosts. If the database is gone for good, ${patronictl(folder, 'remove')} ends this finding.`
       // It may have been shut down on purpose.
       return [{ ...says('none of its Patronis runs'), grave: false, ...advise(next) }]
     }
     const next =
       'A replica takes over within seconds if it has every row. If none does, start Patroni on the host of the ' +
       `last primary, which \`murmur explain database ${shellWord(database)}\` names. As a last resort, ` +
-      `${patronictl(folder, `failover ${scope}`)} lets you choose another server: rows that it lacks are lost.`
+      `${patronictl(folder, 'failover')} lets you choose another server: rows that it lacks are lost.`
     return [{ ...says('none of its servers is the primary'), grave: true, ...advise(next) }]
   })
 }

@@ -157,3 +157,19 @@ test('a store without a byte to spare forgets earlier primaries for a new leader
   expect(await renew()).toMatchObject({ renewals: 10 })
   expect(one.latest.terms).toMatchObject([{ primary: 'pg1', until: null }, { primary: 'pg2' }])
 })
+
+test('no earlier primary is forgotten for a large change that comes with a renewal', async () => {
+  const one = registry()
+  const renew = (): Promise<unknown> => one.make((document) => renewSession(document, 'a'))
+  await one.make((document) => createSession(document, 'a', { ...BEGUN, ttl: 60_000 }))
+  for (let i = 0; i < 20; i++)
+    await one.make((document) =>
+      putKey(document, `service/db${i}/leader`, { value: btoa('pg1'), acquire: 'a' }),
+    )
+  await put(one, 'history', ROOM - 10_000)
+  for (let i = 0; TEXT_BYTES - textOf(one.latest).length > 700; i++) await put(one, `k${i}`, 600)
+  // The first one is made alone, and the others together.
+  const outcomes = await Promise.allSettled([renew(), renew(), put(one, 'config', 2000)])
+  expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected'])
+  expect(one.latest.terms).toHaveLength(20)
+})

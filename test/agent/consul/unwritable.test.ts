@@ -54,3 +54,13 @@ test('the advice for another namespace does not reach the database of the same n
   expect(advice('staging/shop/')).toContain('-c FILE remove shop` (FILE has the settings')
   expect(advice('staging/shop/', { 'members/pg2': '{}' })).toContain('-c FILE failover shop`')
 })
+
+test.each([
+  ['service/shop/1/', '-c /etc/patroni/config.yml remove shop --group 1`'],
+  ['db/eu/shop/', '-c FILE remove shop`'],
+  ['service/eu/shop/', '-c FILE remove shop`'],
+  ['service/17/', '-c /etc/patroni/config.yml remove 17`'],
+  ['shop/', '-c FILE remove shop`'],
+])('the advice for %s names the scope as patronictl takes it', (folder, advice) => {
+  expect(found(store({}, folder))[0]?.next).toContain(advice)
+})
