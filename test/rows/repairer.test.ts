@@ -14,6 +14,8 @@ import { VirtualTime } from '../virtual-time.js'
 const shop = withKeyspace(founders('n1', 'n2', 'n3'), 3)
 
 const START = 1e12
+const KEY = Uint8Array.of(1)
+const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 
 /** The pieces of n1 after some minutes in which n3 answers so. */
 async function piecesAfter(
@@ -21,16 +23,20 @@ async function piecesAfter(
   n3: (time: VirtualTime, question: Question) => Promise<void>,
   isBehind = (): boolean => false,
   away?: string,
+  isLacking = away !== undefined,
 ): Promise<number> {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
   // The replica that is left lacks a row.
   const sketchesOf = (to: string) =>
-    away === undefined ? [] : [to === idOf('n3') ? NO_ROWS : { ...NO_ROWS, entries: 1 }]
-  const answer = ({ request, to }: Question): RepairAnswer =>
-    request.kind === 'promise'
-      ? { kind: 'sketches', life: 1, sketches: sketchesOf(to) }
-      : { kind: 'raised' }
+    isLacking ? [to === idOf('n3') ? NO_ROWS : { ...NO_ROWS, entries: 1 }] : []
+  const answer = ({ request, to }: Question): RepairAnswer => {
+    if (request.kind === 'promise') return { kind: 'sketches', life: 1, sketches: sketchesOf(to) }
+    if (request.kind === 'outline')
+      return { kind: 'outlines', outlines: to === idOf('n3') ? [] : [OUTLINE] }
+    if (request.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
+    return { kind: 'raised' }
+  }
   const sight: Partial<NodeSight> = {
     ...{ self: idOf('n1'), trusted: true, record, epoch: record.epoch },
     time: (now) => now + START,
@@ -62,6 +68,13 @@ test('a replica that refuses at once, as with a full disk, has no piece halved',
   const whole = await piecesAfter(1, () => Promise.resolve())
   const refused = await piecesAfter(1, () => Promise.reject(new Error('the disk is full')))
   expect(refused).toBe(whole)
+})
+
+test('nor has one whose disk takes promises, and no rows', async () => {
+  const whole = await piecesAfter(0.1, () => Promise.resolve())
+  const n3 = (_: VirtualTime, { request }: Question): Promise<void> =>
+    request.kind === 'give' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
+  expect(await piecesAfter(0.2, n3, undefined, undefined, true)).toBe(whole)
 })
 
 test('pieces that a replica cannot read in time are halved', async () => {

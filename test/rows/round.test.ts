@@ -7,6 +7,7 @@ import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { ALL_ROWS, rowEntry, spansOf, tokenIn } from '../../src/rows/row.js'
 import type { Entry, Span } from '../../src/rows/storage.js'
+import { readVersion } from '../../src/rows/version.js'
 import { labelOf, type RingRecord } from '../../src/cluster/record/record.js'
 import { Pace } from '../../src/rows/pace.js'
 import { RepairAnswers } from '../../src/rows/repair/repair-answers.js'
@@ -362,4 +363,19 @@ test('a replica gets a row that another one overwrites during the round, and a t
   })
   expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raise']))
   expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
+})
+
+test('a round deletes no row that most replicas have, though one of them alone was shown a token', async () => {
+  const replicas = cluster()
+  const kept = row(1, 5, 'kept')
+  for (const { versions } of replicas.values()) await versions.put(kept)
+  await runRound(replicas, WHOLE)
+  const stamp = { millis: NOW, counter: 0, hostId: idOf('n1') }
+  await replicas.get(idOf('n1'))?.versions.bid(kept.key, { lock: 'till', token: 7, stamp })
+  await replicas.get(idOf('n3'))?.storage.write([{ key: kept.key, value: null }])
+  for (let round = 0; round < 3; round++) await runRound(replicas, WHOLE)
+  for (const { storage } of replicas.values()) {
+    const held = await storage.get(kept.key)
+    expect(held && readVersion(held)?.value).toEqual(new TextEncoder().encode('kept'))
+  }
 })

@@ -2,6 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { EVERY, RepairSchedule } from '../../src/rows/repair/schedule.js'
+import { shareOf } from '../../src/ring/range.js'
+import { nextToken } from '../../src/ring/token.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 3)
@@ -94,4 +96,15 @@ test.each([
   rota.under(record, size, 0)
   for (let round = 0; round < 30; round++) rota.failed(known(rota.pieces[0], 'a piece'), 0)
   expect(rota.pieces.length - before).toBe(times)
+})
+
+test('a range between tokens that are neighbours is not halved into the whole ring', () => {
+  // Where the best place for a token is taken, the planner gives it the next one.
+  const [first, second, third] = record.members
+  const tokens = [nextToken(known(first?.tokens[0], 'a token'))]
+  const members = [first, second && { ...second, tokens }, third].flatMap((each) => each ?? [])
+  const rota = new RepairSchedule({ self: idOf('n1'), isPresent: () => true, floorOf: () => 0 })
+  rota.under({ ...record, members }, 1, 0)
+  for (const piece of rota.pieces) for (const now of [0, MINUTE]) rota.failed(piece, now)
+  expect(rota.pieces.reduce((sum, { range }) => sum + shareOf(range), 0)).toBeCloseTo(1)
 })

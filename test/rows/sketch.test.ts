@@ -4,7 +4,7 @@ import { known } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { rowEntry, tokenIn } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { partsOf } from '../../src/rows/repair/piece.js'
+import { partOf } from '../../src/rows/repair/piece.js'
 import { Sketcher } from '../../src/rows/repair/sketch.js'
 import { holds, type Range } from '../../src/ring/range.js'
 import { compareTokens, sameToken, stepFrom, type Token } from '../../src/ring/token.js'
@@ -28,7 +28,7 @@ function rowAt(token: Token): Entry {
 
 /** How many of the rows lie in each part; of parts that hold nothing both ends are the same. */
 function counted(range: Range, tokens: readonly Token[]): number[] {
-  const parts = partsOf(range, PARTS)
+  const parts = Array.from({ length: PARTS }, (_, part) => partOf(range, PARTS, part))
   const counts = parts.map(() => 0)
   for (const token of tokens) {
     const part = parts.findIndex((each) => !sameToken(each.left, each.right) && holds(each, token))

@@ -4,6 +4,7 @@ import { known } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { labelOf } from '../../src/cluster/record/record.js'
+import { network } from '../../src/ring/replication.js'
 import { AHEAD_MAX, LAST_MOMENT, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { NodeSight } from '../../src/rows/node-sight.js'
@@ -15,8 +16,8 @@ import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
 import { raised } from '../../src/rows/store/bounds.js'
 import { LATEST_KEY } from '../../src/rows/store/latest.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { isUnderLock, readVersion } from '../../src/rows/version.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { isUnderLock, readVersion, versionBytes } from '../../src/rows/version.js'
+import { after, founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
 const NOON = 1_800_000_000_000
@@ -51,13 +52,14 @@ class Disk extends MemoryStorage {
 const isRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
 
 interface Manners {
+  readonly layout?: typeof ring
   readonly features?: number
   /** How long a request is on its way, instead of the usual. */
   readonly delay?: (to: string, ask: Ask) => number | undefined
 }
 
 /** The three replicas of a row, in the order in which reads ask them. A message to the last is the fastest. */
-function replicas({ features = record.features, delay }: Manners = {}) {
+function replicas({ layout = ring, features = record.features, delay }: Manners = {}) {
   const virtual = new VirtualTime()
   const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
   const down = new Set<string>()
@@ -69,7 +71,7 @@ function replicas({ features = record.features, delay }: Manners = {}) {
     return known(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
   }
   const node = {
-    records: [{ ...ring, record: { ...record, features } }],
+    records: [{ ...layout, record: { ...layout.record, features } }],
     isPresent: (hostId: string) => !down.has(hostId),
     isCurrent: (hostId: string) => hostId !== last,
     addressOf: (hostId: string) => hostId,
@@ -238,4 +240,36 @@ test.each([
   }
   if (millis > 2) a.versions.put = () => new Promise(() => undefined)
   expect([await put('0.95', { fence }), await get()]).toEqual(told)
+})
+
+test('a read deletes no row that most replicas have, though one of them alone was shown a token', async () => {
+  const { a, b, c, get } = replicas()
+  const kept = row(NOON - 9000, 'kept')
+  for (const { versions } of [a, b]) await versions.put(kept)
+  await a.versions.bid(kept.key, { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } })
+  await c.versions.bind([ALL_ROWS], raised({ promise: NOON - 5000, floor: NOON - 5000 }))
+  expect([await get({ level: 'ALL' }), await get()]).toEqual(['refused', 'kept'])
+})
+
+test.each([
+  ['slow', false, 'guarded'],
+  ['down', true, 'refused'],
+])('the only copy in a datacenter loses no token while its twin is %s', async (_, isDown, told) => {
+  const replication = network({ dc1: 2, dc2: 1 })
+  const layout = after(founders('n1', 'n2', 'n3@dc2/r'), [
+    { kind: 'create', name: 'shop', replication },
+  ])
+  const delay = (to: string) => (to === idOf('n2') ? 10 : undefined)
+  const { b, c, down, put, get } = replicas({ layout, delay })
+  await put('0.70', { fence })
+  // The next holder reaches a majority.
+  const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
+  const guard = { ...fence, token: 9, own: true, free: false }
+  const value = versionBytes({ stamp, guard, value: encodeUtf8('0.90') })
+  for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
+  c.storage.isDamaged = true
+  if (isDown) down.add(b.id)
+  expect(await put('former holder', { fence })).toBe(told)
+  down.clear()
+  expect(await get()).toBe('0.90')
 })

@@ -13,7 +13,7 @@ import {
   type Piece,
   type Service,
 } from '../../base/rpc.js'
-import { behind, sizeOf, type Entry, type Storage } from '../storage.js'
+import { behind, DamagedRow, sizeOf, type Entry, type Storage } from '../storage.js'
 import { DISTRUSTED, type CopySight, type Handing } from '../node-sight.js'
 import {
   boundsBytes,
@@ -71,7 +71,7 @@ export class CopyAnswers implements Service {
     const { of, body } = asked
     if (of !== this.parts.sight.self)
       return Promise.reject(new Error(`this node is not ${of}, which is asked`))
-    if (method === DIGEST) return this.digest(body)
+    if (method === DIGEST) return this.digest(body).catch(unlike)
     if (method === HAND) return this.takeHanded(body)
     if (method === BOUNDS) return this.bounds(body)
     if (method === TAKE) return this.take(body)
@@ -141,7 +141,7 @@ export class CopyAnswers implements Service {
     const entries = unpacked(body)
     if (entries === undefined) throw new Error('the rows cannot be read')
     this.checkTaken(entries, handing)
-    await this.parts.versions.mergeRun(entries)
+    await this.parts.versions.mergeRun(entries, true)
     // If the range has moved meanwhile, its new replica may lack these rows. The error has them sent again.
     this.checkTaken(entries, handing)
     return new Uint8Array()
@@ -151,6 +151,12 @@ export class CopyAnswers implements Service {
     const objection = this.parts.sight.objectionToRows(entries, handing)
     if (objection !== undefined) throw new Error(objection)
   }
+}
+
+/** The digest of rows of which one cannot be read: it equals no other, so the asker hands its rows over, and goes on. */
+function unlike(error: unknown): Uint8Array {
+  if (!(error instanceof DamagedRow)) throw error
+  return digestBytes({ entries: 0, bytes: 0, hash: '' })
 }
 
 /**

@@ -620,12 +620,12 @@ async function compare(from: Address, request: CopyRequest, parts: SpanParts): P
 /** Fetches a batch that differed, and checks that the store has its rows afterwards, or newer ones. */
 async function fetchAgain(from: Address, request: CopyRequest, parts: SpanParts): Promise<void> {
   const { versions } = parts
-  /** The keys of the source; bounded by a batch. */
+  /** The keys of the rows of the source, of which a bid alone is none; bounded by a batch. */
   const theirs = new Set<string>()
   for await (const { bytes } of piecesOf(from, ROWS, request, parts)) {
     await inPace(bytes, parts)
     const rows = rowsIn(bytes)
-    for (const { key } of rows) theirs.add(key.join())
+    for (const { key, value } of rows) if (placeOf(value) > 0) theirs.add(key.join())
     await versions.mergeRun(rows)
     if (await versions.holds(rows)) continue
     const message = 'The store does not hold rows that it has acknowledged.'

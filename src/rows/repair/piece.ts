@@ -38,8 +38,10 @@ export function partOf(range: Range, parts: number, part: number): Range {
   return { left, right: borderOf(range, parts, part) }
 }
 
+/** Fewer parts where the range has fewer tokens: a part without any would stand for the whole ring. */
 export function partsOf(range: Range, parts: number): readonly Range[] {
-  return Array.from({ length: parts }, (_, part) => partOf(range, parts, part))
+  const all = Array.from({ length: parts }, (_, part) => partOf(range, parts, part))
+  return parts === 1 ? all : all.filter(({ left, right }) => !sameToken(left, right))
 }
 
 /** Joins ranges that touch; they are given in ring order. */

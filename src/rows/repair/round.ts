@@ -28,7 +28,7 @@ export type Rounds = Generator<readonly Question[], Result, readonly (RepairAnsw
 export interface Result {
   /** The replicas that took part to the end. */
   readonly compared: readonly HostId[]
-  /** The replicas that did not answer the first question, for whatever reason. */
+  /** The replicas that did not answer the first question, or took no rows: the size of the piece matters to neither. */
   readonly refused: readonly HostId[]
   /** They hold the same rows up to the time of the round. */
   readonly equal: boolean
@@ -54,6 +54,8 @@ interface Lack {
   readonly key: Uint8Array
   readonly from: HostId
   readonly to: readonly HostId[]
+  /** No replica has another version of the same time, such as one with a bid. */
+  readonly isSole: boolean
 }
 
 /** A row that has been fetched, for the replicas that lack it. */
@@ -84,6 +86,8 @@ export class Leader {
   private there: readonly HostId[]
   /** By replica, the life from which it answered first, see `Question.life`; bounded likewise. */
   private readonly lives = new Map<HostId, number>()
+  /** Replicas that did not answer when they were given rows, as with a full disk; bounded likewise. */
+  private readonly unable = new Set<HostId>()
   /** How many copies replicas have taken. */
   private given = 0
   /** How many copies replicas have refused, for they know the rows as deleted. */
@@ -105,7 +109,7 @@ export class Leader {
     const different = differing(range, said)
     for (const parts of batched(yield* this.narrow(different))) yield* this.mend(parts)
     const equal = this.disputed === 0
-    const refused = this.all.filter((hostId) => !this.lives.has(hostId))
+    const refused = this.all.filter((hostId) => !this.lives.has(hostId) || this.unable.has(hostId))
     const result = { compared: this.there, refused, equal, given: this.given }
     if (!equal || !this.isWhole || !mayRaise()) return result
     yield* this.ask(() => ({ kind: 'raise' }))
@@ -205,10 +209,12 @@ export class Leader {
   private *give(rows: readonly Brought[]): Asking<void> {
     const entriesFor = (to: HostId): readonly Entry[] =>
       rows.flatMap(({ entry, lack }) => (lack.to.includes(to) ? [entry] : []))
+    const before = this.there
     const said = yield* this.ask((to) => {
       const entries = entriesFor(to)
       return entries.length === 0 ? undefined : { kind: 'give', entries }
     })
+    for (const hostId of before) if (!this.there.includes(hostId)) this.unable.add(hostId)
     const gone = said.flatMap(([by, answer]) =>
       answer.kind === 'taken' ? answer.gone.map((key) => ({ by, key })) : [],
     )
@@ -220,14 +226,15 @@ export class Leader {
 
   /**
    * Settles rows that some replicas hold and others know as deleted. If a majority holds a row, the
-   * disks of the others have lost it. If not, an old disk has brought it back.
+   * disks of the others have lost it. If not, an old disk has brought it back. Holders whose versions
+   * differ are counted in the next round: this one makes them equal.
    */
   private *settleDeletions(rows: readonly Brought[], gone: readonly Gone[]): Asking<void> {
     const disputed = rows.flatMap(({ entry, lack }) => {
       const by = gone.filter(({ key }) => compareBytes(key, entry.key) === 0).map((each) => each.by)
       const holders = this.there.filter((hostId) => !lack.to.includes(hostId))
       const isHeld = holders.length >= majority(this.all.length)
-      return by.length === 0 ? [] : [{ entry, by, holders, isHeld }]
+      return by.length === 0 || !lack.isSole ? [] : [{ entry, by, holders, isHeld }]
     })
     // Replicas that lost rows forget their floor, and so take the missing rows in the next round.
     const losers = disputed.flatMap(({ by, isHeld }) => (isHeld ? by : []))
@@ -336,7 +343,8 @@ function lacksOf(said: readonly Told<readonly Outline[]>[], starter: HostId): re
     return [...different].flatMap(([hash, { by, outline }]): Lack[] => {
       const has = (other: HostId): boolean => held.get(other)?.hash.join() === hash
       const to = all.filter((other) => !has(other))
-      return to.length === 0 ? [] : [{ key: outline.key, from: has(starter) ? starter : by, to }]
+      const from = has(starter) ? starter : by
+      return to.length === 0 ? [] : [{ key: outline.key, from, to, isSole: different.size === 1 }]
     })
   })
   return lacks.sort((a, b) => compareBytes(a.key, b.key))

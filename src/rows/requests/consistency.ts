@@ -63,9 +63,10 @@ export function lastingNeedsOf(level: Level, copies: Copies, dc: string): Need[]
  * among those in the datacenter of the replica, for LOCAL_QUORUM.
  *
  * @param self the replica that has lost the row
+ * @param dc that of the replica; undefined: writes at LOCAL_QUORUM do not count
  */
-export function needsToMend(copies: Copies, self: HostId, dc: string): Need[] {
-  const sets = copies.replication.kind === 'simple' ? [] : [within(copies, dc)]
+export function needsToMend(copies: Copies, self: HostId, dc: string | undefined): Need[] {
+  const sets = copies.replication.kind === 'simple' || dc === undefined ? [] : [within(copies, dc)]
   return [idsOf(copies.members), ...sets]
     .filter((set) => set.length > 0)
     .map((set) => ({

@@ -40,7 +40,7 @@ import { GUARD_LEVEL } from '../../cluster/record/features.js'
 import { rowPlace } from '../row.js'
 import { DAMAGED, keyOf, type Answer, type Ask, type Behind, type Request } from './request.js'
 import { compareVersions, endOf, type Guard } from '../version.js'
-import { joined } from '../store/guard.js'
+import { isSameWrite, joined } from '../store/guard.js'
 import { later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 
 /** What is to be read or written, and at which consistency level. */
@@ -49,6 +49,8 @@ export interface Operation {
   readonly ask: Ask
   /** For a read: this node's copy is damaged, and the others are to say what the row was. */
   readonly mends?: boolean
+  /** With `mends`: only writes count that a majority of all replicas has taken, as every write with a token. */
+  readonly ofMajority?: true
   /** For a read: a replica that missed a write of the row, and must hold the newest version in the end. */
   readonly fills?: HostId
   /**
@@ -282,7 +284,8 @@ export class Coordinator {
     if (this.operation.mends === true) {
       const { self } = this.ring
       const rest = reads.members.filter(({ id }) => id !== self)
-      return new MendAttempt(ask, needsToMend(reads, self, dc), audienceOf(rest))
+      const needs = needsToMend(reads, self, this.operation.ofMajority ? undefined : dc)
+      return new MendAttempt(ask, needs, audienceOf(rest))
     }
     const others = writes.filter((copies) => copies !== reads)
     const { fills } = this.operation
@@ -685,7 +688,7 @@ class ReadAttempt implements Attempt {
     const { order } = this.audience
     const holders = order.filter((hostId) => {
       const held = versions.get(hostId)
-      return held === undefined || compareVersions(held, newest) === 0
+      return held === undefined || (held !== null && isSameWrite(held, deleted))
     })
     return holders.length < majority(order.length)
   }

@@ -4,7 +4,7 @@
  * the results.
  */
 import type { Address, Millis, Ticket } from '../../base/machine.js'
-import type { Outcome } from './coordinator.js'
+import type { Operation, Outcome } from './coordinator.js'
 import { DataPlane, toldOf } from './data-plane.js'
 import type { PlaneEffect, Put, Serial, StartedRequest } from './data-plane.js'
 import { isTooFarAhead, LAST_MOMENT, type Moment } from '../hybrid-clock.js'
@@ -15,7 +15,7 @@ import { readReply, readRequest, replyBytes, requestBytes } from './request-byte
 import type { Answer, Ask, Reply, Request } from './request.js'
 import { placesOf } from '../../cluster/plan/places.js'
 import { rowPlace, keyspaceIn, rowKey, stampIn } from '../row.js'
-import { millisIn, type Stamp } from '../version.js'
+import { millisIn, readVersion, type Stamp } from '../version.js'
 import type { Rpc, Service } from '../../base/rpc.js'
 import type { Found } from './replica.js'
 import { DamagedRow, StorageError, type Entry, type Storage } from '../storage.js'
@@ -510,10 +510,23 @@ export class KeyValue implements Pick<Service, 'answer'> {
     )
   }
 
+  /**
+   * Asks the other replicas for a row that is damaged here. One that a lock guards is never written at LOCAL_QUORUM, so it
+   * is not lost with the copies of one datacenter: a former holder could else write over it.
+   */
   private async learn(key: Uint8Array): Promise<Outcome> {
-    const now = this.time.now()
+    const until = this.time.now() + LEARNING
     const read = { level: 'QUORUM', ask: { kind: 'read', key }, mends: true } as const
-    return (await this.ended(this.plane.ask(read, now + LEARNING, now))).outcome
+    const asked = async (operation: Operation): Promise<Outcome> =>
+      (await this.ended(this.plane.ask(operation, until, this.time.now()))).outcome
+    const first = await asked(read)
+    const isLost = first.kind === 'failed' && first.trouble === 'lost'
+    if (!isLost || !(await this.parts.versions.knowsGuards())) return first
+    const second = await asked({ ...read, ofMajority: true })
+    if (second.kind !== 'row') return second
+    return second.value !== null && readVersion(second.value)?.guard?.free === false
+      ? second
+      : first
   }
 
   /** Sets the timer once for all calls in a turn of the event loop, because it looks at all operations. */

@@ -63,6 +63,18 @@ export function withBid(held: Uint8Array | null, bid: FenceToken): Uint8Array {
   return versionBytes({ ...version, bid })
 }
 
+/** Whether two stored versions are the same write, whatever tokens were shown for it since. */
+export function isSameWrite(a: Uint8Array, b: Uint8Array): boolean {
+  return compareBytes(withoutBid(a), withoutBid(b)) === 0
+}
+
+function withoutBid(held: Uint8Array): Uint8Array {
+  const version = hasGuard(held) ? readVersion(held) : undefined
+  if (version === undefined) return held
+  const { stamp, value, guard } = version
+  return versionBytes({ stamp, value, ...(guard && { guard }) })
+}
+
 /** Whether a version was written, as a value or a tombstone: one made for a bid alone was not. */
 export function isWritten({ stamp }: Version): boolean {
   return stamp.millis > 0

@@ -280,10 +280,17 @@ export class VersionedStore {
   /**
    * Does the same as `merge` for entries in order, with one scan instead of a look-up for each row where this store has
    * few others between them.
+   *
+   * @param areFormer whether they are a former owner's. Rows that are lost here stay so then: they may have been written
+   *   or deleted since
    */
-  mergeRun(entries: readonly Entry[]): Promise<void> {
+  mergeRun(entries: readonly Entry[], areFormer = false): Promise<void> {
     if (entries.length === 0) return Promise.resolve()
-    const changes: Task['changes'] = () => this.changesOf((each) => this.scan(entries, each))
+    const changes = async (): Promise<readonly Change[]> => {
+      const all = await this.changesOf((each) => this.scan(entries, each))
+      const spares = areFormer && this.lost.size > 0
+      return spares ? all.filter(({ key }) => !this.lost.has(key.join())) : all
+    }
     return this.enter({ lane: 'ranges', bytes: sizeOf(entries), changes })
   }
 

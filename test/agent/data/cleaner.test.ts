@@ -1,5 +1,5 @@
 /** Old copies go last: after their owners have all of them, and only under the record that says so. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import type { Spare } from '../../../src/cluster/ring-event.js'
@@ -244,3 +244,36 @@ test('the bounds of a keyspace that was dropped go, also where no row of it is h
   const left = (await node.versions.boundsNow()).within(ALL_KEYS)
   expect(left.filter(({ bounds }) => bounds.floor > 0)).toMatchObject([spanOfKeyspace('shop')])
 })
+
+test.each([1, 500])(
+  'a row that its owner has lost stays so when %i are handed over',
+  async (count) => {
+    const old = rows(count)
+    const { key } = the(old[0])
+    const damage = new DamagedRow(key, 'lost')
+    class Damaged extends MemoryStorage {
+      override get(asked: Uint8Array): Promise<Uint8Array | undefined> {
+        return hex(asked) === hex(key) ? Promise.reject(damage) : super.get(asked)
+      }
+
+      override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+        for await (const batch of super.scan(span)) {
+          if (batch.some((each) => hex(each.key) === hex(key))) throw damage
+          yield batch
+        }
+      }
+    }
+    const storage = new Damaged()
+    const [former, owner] = [await stage.add('c'), await stage.add('a', storage)]
+    await former.keep(old)
+    await storage.write([{ key, value: Uint8Array.of(0) }])
+    owner.versions.mend = () => Promise.resolve('lost')
+    const written = jest.spyOn(storage, 'write')
+    const range = { left: HALF.right, right: HALF.right }
+    former.cleaner.begin(drop([{ ...spare, range, owners: ['a'] }]))
+    await until(() => former.cleaner.cleaned === 5, 'cleaned')
+    const taken = written.mock.calls.flat(2).map((change) => hex(change.key))
+    expect(taken).toHaveLength(count - 1)
+    expect(taken).not.toContain(hex(key))
+  },
+)

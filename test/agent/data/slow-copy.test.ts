@@ -4,11 +4,12 @@ import { resumed } from '../../../src/base/resumed.js'
 import { CREDIT_BYTES, RpcError, type Piece, type Rpc } from '../../../src/base/rpc.js'
 import { CopyAnswers } from '../../../src/rows/copying/copy-answers.js'
 import { CopyJournal } from '../../../src/rows/copying/copy-journal.js'
+import { known } from '../../../src/base/assert.js'
 import { Mover } from '../../../src/rows/copying/mover.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
 import type { CopySight } from '../../../src/rows/node-sight.js'
 import { Pace } from '../../../src/rows/pace.js'
-import { ALL_ROWS } from '../../../src/rows/row.js'
+import { ALL_ROWS, stampIn } from '../../../src/rows/row.js'
 import { raised } from '../../../src/rows/store/bounds.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { token } from '../../ring/arbitrary.js'
@@ -161,7 +162,8 @@ test('a range that goes around the end of the ring says how much of it is here',
   expect(part).toBeCloseTo(0.75, 1)
 })
 
-test('a node that is killed between two sources takes no deleted row from the second', async () => {
+/** A range is copied from a replica that knows a row as deleted, and from a disk that still has it. */
+async function twoSources(others: readonly string[]) {
   const time = new VirtualTime()
   const deleted = row('deleted', 5, 'on a disk of an earlier day')
   const sourceOf = (name: string) => {
@@ -181,7 +183,6 @@ test('a node that is killed between two sources takes no deleted row from the se
     close: () => Promise.resolve(),
   }
   const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
-  const others = ['whole', 'old']
   const range = { left: token(0n), right: token(0n) }
   const quorums = [{ of: others, needed: 2 }]
   const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]
@@ -196,10 +197,23 @@ test('a node that is killed between two sources takes no deleted row from the se
     mover.begin({ move: MOVE, epoch: 5, tasks })
     return time.until(() => isDone, time.now + 1000)
   }
+  return { deleted, whole, storage, wal, isCopied }
+}
+
+test('a node that is killed between two sources takes no deleted row from the second', async () => {
+  const { deleted, storage, wal, isCopied } = await twoSources(['whole', 'old'])
   const last = await CopyJournal.open(wal)
   const note = last.note.bind(last)
   last.note = (leg, reached) => note(leg, reached).then(() => new Promise(() => undefined))
   expect(await isCopied(last)).toBe(false)
   expect(await isCopied(await CopyJournal.open(wal))).toBe(true)
   expect(await storage.get(deleted.key)).toBeUndefined()
+})
+
+test('a token that the second source was shown for a deleted row does not keep that row', async () => {
+  const { deleted, whole, storage, wal, isCopied } = await twoSources(['old', 'whole'])
+  const stamp = known(stampIn(deleted.value), 'a stamp')
+  const alone = await whole.versions.bid(deleted.key, { lock: 'till', token: 7, stamp })
+  expect(await isCopied(await CopyJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toEqual(alone)
 })
