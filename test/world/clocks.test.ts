@@ -199,3 +199,16 @@ test('a node that stood still takes the times in the messages that waited for no
   world.run(10_000)
   expect(named(world, stalled)).toEqual([expect.stringContaining('the clock of n3')])
 })
+
+test.each([2, 4])(
+  'one of %i names no clock any more once its own is set right (seed 1)',
+  (count) => {
+    const { world, hosts } = formed(count, { seed: 1 })
+    const wrong = nth(hosts, 1)
+    world.setClock(wrong, 3_600_000)
+    world.run(10_000)
+    expect(named(world, wrong)).toHaveLength(1)
+    world.setClock(wrong, 0)
+    expect(named(world, wrong)).toEqual([])
+  },
+)

@@ -276,3 +276,13 @@ test('two newcomers take the last place at different members, and it is dropped 
   expect(viewOf(world, first).members.filter(({ gone }) => gone !== null)).toEqual([])
   expect(whole(world)).toBe(true)
 })
+
+test('who left is not told of again when one holds its tombstone for longer than the others (seed 1)', () => {
+  const { world, hosts } = formed(4, { seed: 1, settings: { tombstoneFloor: 30_000 } })
+  world.stall(nth(hosts, 1), 5000)
+  world.tell(nth(hosts, 3), { kind: 'leave' })
+  world.run(45_000)
+  const told = tales(world, 'member.left').map(({ by }) => by)
+  expect(told.sort()).toEqual(['n1', 'n2', 'n3'])
+  expect(digests(world)).toHaveLength(1)
+})

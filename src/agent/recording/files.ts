@@ -3,7 +3,7 @@
  * which the last few are kept. Everything is written in order and in the background, but for the
  * end of the process, which waits for it.
  */
-import { closeSync, openSync, renameSync, writeSync } from 'node:fs'
+import { existsSync, openSync, renameSync, writeSync } from 'node:fs'
 import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -164,10 +164,11 @@ export class RecordingFiles {
     return headBytes(head, await pack(snapshot))
   }
 
+  /** `turn` may be under way, and have closed or renamed the former file. If it is open, the end of the process closes it. */
   private turnNow(head: SegmentHead, fd: number | undefined): number {
     if (this.number === head.number && fd !== undefined) return fd
-    if (fd !== undefined) closeSync(fd)
-    if (this.number > 0) renameSync(this.path, `${this.path}.${this.number}`)
+    if (this.number > 0 && existsSync(this.path))
+      renameSync(this.path, `${this.path}.${this.number}`)
     this.number = head.number
     this.position = 0
     return openSync(this.path, 'w', PRIVATE_FILE)

@@ -683,12 +683,15 @@ export class FailureDetector {
     }
     const expired = state === 'left' && age * 1000 >= this.settings.tombstoneFloor
     // An expired tombstone still counts for a member that is missing, or held in an earlier generation.
-    const held = this.members.rowOf(identity) !== NO_ROW
-    if (expired && !held && !this.parts.missing.has(identity.hostId))
-      return this.parts.counters.add('tombstones.expired')
+    const isKnown =
+      this.members.rowOf(identity) !== NO_ROW || this.parts.missing.has(identity.hostId)
+    if (expired && !isKnown) return this.parts.counters.add('tombstones.expired')
+    // Nodes differ on the age of a tombstone: an old one may have been dropped here, and come back from a node that is later.
+    const isOld = state === 'left' && age * 1000 >= this.settings.tombstoneFloor / 2
     this.forgetInstance(identity)
     const since = now - age * 1000
-    const row = this.parts.roster.record({ identity, state, incarnation }, since, now)
+    const member = { identity, state, incarnation }
+    const row = this.parts.roster.record(member, since, now, isKnown || !isOld)
     if (row === NO_ROW || state !== 'left') return
     this.parts.counters.add('tombstones.made')
     this.retire(row, since, now)

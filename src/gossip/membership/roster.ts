@@ -79,9 +79,10 @@ export class Roster {
 
   /**
    * Others say that a member is down, left or banned.
+   * @param isNews whether a tombstone is worth an event
    * @returns its row, NO_ROW when refused
    */
-  record(member: KnownMember, since: Millis, now: Millis): RowNumber {
+  record(member: KnownMember, since: Millis, now: Millis, isNews = true): RowNumber {
     const before = this.members.rowOf(member.identity)
     const present = before !== NO_ROW && this.members.isPresent(before)
     const known = before !== NO_ROW && this.members.state(before) === member.state
@@ -91,7 +92,7 @@ export class Roster {
     this.note(row, member.state, `told that it is ${member.state}`, now)
     if (present) this.noLongerPresent(row, now)
     else this.remember(row, now)
-    if (present || (isGone(member.state) && !known)) this.say(row, member.state, [])
+    if (present || (isGone(member.state) && !known && isNews)) this.say(row, member.state, [])
     this.parts.rumors.spread(row, NEWS.introduction)
     return row
   }

@@ -155,9 +155,15 @@ export class Clocks {
     const step = wall - this.shown
     const until = this.now + TOLD_ANEW
     if (Math.abs(step) >= STEP) this.anewUntil = until
-    if (Math.abs(step) > CLOCK_DIFFERS && this.clocks.size > 0) this.doubt = { step, until }
     this.wall.set(wall, this.now)
+    if (Math.abs(step) > CLOCK_DIFFERS) this.doubt = this.isNearMost ? undefined : { step, until }
     this.compare(self)
+  }
+
+  /** Whether the own clock agrees with half of those heard, or more: a step that led here has set it right. */
+  private get isNearMost(): boolean {
+    const near = [...this.clocks.values()].filter(({ last }) => this.isNear(last))
+    return 2 * near.length >= this.clocks.size
   }
 
   /**

@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
@@ -448,3 +448,23 @@ test('a process that ends while the next segment begins keeps the former one', a
   expect(readFileSync(`${path}.1`, 'latin1')).toContain('steps of the first')
   expect(readFileSync(path).length).toBeGreaterThan(50)
 })
+
+test.each(['closed', 'renamed'])(
+  'a process that ends while a segment is %s loses no step',
+  async (stage) => {
+    const files = await RecordingFiles.open(path, 4, () => undefined)
+    const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
+    const hash = new Uint8Array(32)
+    files.segment({ ...head, number: 1, hash }, new Uint8Array(9))
+    await files['working']
+    files.segment({ ...head, number: 2, hash }, new Uint8Array(9))
+    files.append(Buffer.from('the last steps'))
+    // The disk has done it, and the program has not heard of it yet.
+    if (stage === 'renamed') renameSync(path, `${path}.1`)
+    files.closeNow()
+    const [former, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]
+    await files.close()
+    expect(former).toBe(true)
+    expect(last).toContain('the last steps')
+  },
+)
