@@ -44,6 +44,7 @@ describe.each(seeds(1, 2))(
       expect(digests(world, hosts)).toEqual(before)
       expect(viewOf(world, guest).members).toHaveLength(1)
       expect(viewOf(world, guest).seeds.map(({ state }) => state)).toEqual(['foreign'])
+      expect(tales(world, 'seed.silent')).toEqual([])
       expect(whole(world, hosts)).toBe(true)
     })
   },

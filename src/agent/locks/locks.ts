@@ -15,6 +15,9 @@ import { LONGEST_TIMER, monotonic } from '../system/clock.js'
 import { deferred, within, type Deferred } from '../system/deferred.js'
 import { LockError, lossOf, obstacleOf, type RingSight } from './lock-error.js'
 
+/** With the longest names and notes so many take half of what one step of a recording may have. */
+const CLAIMS_A_COMMAND = 2048
+
 /** How a lock is asked for. */
 export interface LockOptions {
   /**
@@ -282,11 +285,16 @@ export class AgentLocks {
     this.wanted = new Map()
     // First what is given back: it may be wanted again in the same turn.
     if (returned.length > 0) this.host.command({ kind: 'lock.release', claims: returned })
-    if (wanted.size === 0) return
-    const reason = this.host.command({ kind: 'lock.acquire', claims: [...wanted.values()] })
+    const claims = [...wanted.values()]
+    for (let from = 0; from < claims.length; from += CLAIMS_A_COMMAND)
+      this.acquire(claims.slice(from, from + CLAIMS_A_COMMAND))
+  }
+
+  private acquire(claims: readonly LockClaim[]): void {
+    const reason = this.host.command({ kind: 'lock.acquire', claims })
     if (reason === undefined) return
     const refusal = new LockError('lock.full', `No more locks can be asked for: ${reason}.`)
-    for (const claim of wanted.keys()) {
+    for (const { claim } of claims) {
       const caller = this.callers.get(claim)
       if (caller !== undefined) giveUp(caller, refusal)
     }

@@ -113,7 +113,7 @@ export class Seeds {
     seed.isRefused = false
     if (seed.lead && this.isMet && seed.tries >= LEAD_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
-    if (this.isQuiet(seed) || seed.tries % SAY_EVERY !== 1) return
+    if (this.isQuiet(seed) || isForeign(seed) || seed.tries % SAY_EVERY !== 1) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
@@ -126,7 +126,7 @@ export class Seeds {
     const shown = this.seeds.filter((seed) => !this.isQuiet(seed))
     return shown.map((seed) => ({
       address: seed.address,
-      state: this.isJoined(seed) ? 'joined' : seed.tries < seed.foreignUntil ? 'foreign' : 'trying',
+      state: this.isJoined(seed) ? 'joined' : isForeign(seed) ? 'foreign' : 'trying',
       tries: seed.tries,
       ...(seed.isRefused && { leadsTo: 'refused' }),
     }))
@@ -154,6 +154,10 @@ export class Seeds {
   private find(address: Address): Seed | undefined {
     return this.seeds.find((seed) => seed.address === address)
   }
+}
+
+function isForeign({ tries, foreignUntil }: Seed): boolean {
+  return tries < foreignUntil
 }
 
 function fresh(address: Address): Seed {

@@ -34,6 +34,11 @@ test('a thousand locks taken side by side are one command, and so is giving them
   expect(voters.open).toBe(0)
 })
 
+test('more are several commands, so that each fits into a step of a recording', async () => {
+  await Promise.all(Array.from({ length: 2049 }, (_, i) => locks.lock(`doc:${i}`)))
+  expect(voters.commands.map((each) => 'claims' in each && each.claims.length)).toEqual([2048, 1])
+})
+
 test('a lock is given back where its block ends, and its signal aborts first', async () => {
   let signal: AbortSignal | undefined
   {

@@ -456,7 +456,10 @@ test.each(['closed', 'renamed'])(
     const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
     const hash = new Uint8Array(32)
     files.segment({ ...head, number: 1, hash }, new Uint8Array(9))
-    await files['working']
+    for (let turns = 0; turns < 1_000_000 && statSync(path).size === 0; turns++)
+      await new Promise(setImmediate)
+    // The write is on the disk; its answer comes before that of a later call.
+    await numbersOf(path)
     files.segment({ ...head, number: 2, hash }, new Uint8Array(9))
     files.append(Buffer.from('the last steps'))
     // The disk has done it, and the program has not heard of it yet.
