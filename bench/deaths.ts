@@ -195,12 +195,12 @@ const changes = {
     const name = random.pick(asked())
     leaving = name
     silent.add(name)
-    const leave = () => request('decommission', name)
-    await leave()
+    await request('decommission', name)
     return {
       what: `${called(name)} leaves`,
       holds: async () => !(await isMember(name)),
-      ask: leave,
+      // Without the node that has died meanwhile, fewer may be left than there are copies.
+      ask: () => request('decommission', name, '--force'),
     }
   },
   remove: async () => {
