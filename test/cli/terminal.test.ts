@@ -52,8 +52,17 @@ describe('breaking lines', () => {
 
 describe('a screen', () => {
   test('writes only the lines that differ', () => {
-    expect(difference(['a', 'b', 'c'], ['a', 'x'])).toBe('\u001b[2;1Hx\u001b[K\u001b[3;1H\u001b[K')
-    expect(difference(['a'], ['a'])).toBe('')
+    expect(difference(['a', 'b', 'c'], ['a', 'x'], 80)).toBe(
+      '\u001b[2;1Hx\u001b[K\u001b[3;1H\u001b[K',
+    )
+    expect(difference(['a'], ['a'], 80)).toBe('')
+  })
+
+  test('erases nothing behind a line that is full: the cursor is still on its last character', () => {
+    const world = new FakeWorld()
+    world.out.resize(6, 2)
+    new Screen(world).show(() => [`${RED}murmur${END}`])
+    expect(world.out.pieces.at(-1)).toBe(`\u001b[1;1H${RED}murmur${END}`)
   })
 
   test('uses the alternate screen and gives the terminal back', () => {

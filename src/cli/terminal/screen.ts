@@ -3,7 +3,7 @@
  * alternate screen, so that the text from before comes back at the end.
  */
 import { exactly, type Output, type CommandContext } from '../command-context.js'
-import { clip } from './clip.js'
+import { clip, visibleLength } from './clip.js'
 
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[2J'
 const LEAVE = '\u001b[?25h\u001b[?1049l'
@@ -42,7 +42,7 @@ export class Screen {
     const lines = this.draw(columns, rows)
       .slice(0, rows)
       .map((line) => clip(line, columns))
-    const patch = difference(this.shown, lines)
+    const patch = difference(this.shown, lines, columns)
     if (patch !== '') this.out.write(patch)
     this.shown = lines
   }
@@ -64,11 +64,17 @@ export class Screen {
 }
 
 /** What to write to a terminal that shows `before`, so that it shows `after`. */
-export function difference(before: readonly string[], after: readonly string[]): string {
+export function difference(
+  before: readonly string[],
+  after: readonly string[],
+  columns: number,
+): string {
   let patch = ''
   for (let row = 0; row < Math.max(before.length, after.length); row++) {
     const line = after[row] ?? ''
-    if (line !== (before[row] ?? '')) patch += `\u001b[${row + 1};1H${line}${CLEAR_REST}`
+    // After a full line the cursor stays on its last character, which would be erased.
+    const rest = visibleLength(line) < columns ? CLEAR_REST : ''
+    if (line !== (before[row] ?? '')) patch += `\u001b[${row + 1};1H${line}${rest}`
   }
   return patch
 }
