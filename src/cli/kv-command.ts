@@ -80,7 +80,8 @@ export function kvCommand(program: Command, context: CommandContext): void {
     .addHelpText('after', FILE_NOTES)
     .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
       const { importFile } = await import('./kv/load.js')
-      await importFile(space, file, options, context)
+      const { closeSource } = await import('./kv/source.js')
+      await importFile(space, file, options, context).finally(() => closeSource(file, context))
     })
   ofFile(sub(kv, 'verify', 'check that every row of a file is in the keyspace'))
     .addArgument(keyspace)
@@ -88,7 +89,8 @@ export function kvCommand(program: Command, context: CommandContext): void {
     .addHelpText('after', FILE_NOTES)
     .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
       const { verifyFile } = await import('./kv/load.js')
-      await verifyFile(space, file, options, context)
+      const { closeSource } = await import('./kv/source.js')
+      await verifyFile(space, file, options, context).finally(() => closeSource(file, context))
     })
 }
 

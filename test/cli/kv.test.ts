@@ -285,6 +285,18 @@ test('standard input is imported', async () => {
   ])
 })
 
+test.each(['import', 'verify'])(
+  '%s that fails does not wait for the end of its input',
+  async (deed) => {
+    const world = new FakeWorld()
+    const input = new Readable({ read: () => undefined })
+    input.push('apple,1\n'.repeat(10_000))
+    world.input = input
+    expect(await withRows(new Map(), world, [deed, 'shop', '-', '--columns', '3'])).toBe(2)
+    expect(input.destroyed).toBe(true)
+  },
+)
+
 test('rows that release 0.1.0 imported as it read the file are there, and named', async () => {
   writeFileSync(join(folder, 'old.csv'), '\uFEFFapple,"a, b"\npear,"c"\nplum,1\nfig,"2"\n')
   const world = new FakeWorld()

@@ -68,6 +68,12 @@ describe('the same rows, however they are saved', () => {
       { encoding: 'windows-1252' },
     ],
     [
+      'the name of a column with a letter that Latin-1 lacks',
+      'a.csv',
+      Buffer.from('name,\x80\napple,0.80\ngrüne Birne,1.20\n', 'latin1'),
+      { encoding: 'windows-1252', columns: 'name,€' },
+    ],
+    [
       'more columns and a header',
       'a.csv',
       'name,colour,price\napple,red,0.80\ngrüne Birne,"a, b",1.20\n',

@@ -92,7 +92,8 @@ async function sampleOf(
   { name, head, goesOn }: Source,
   encoding: string,
 ): Promise<readonly Line[]> {
-  const text = decoderFor(encoding, false).decode(head)
+  // As a stream, like the rows: otherwise some releases of Node take Windows-1252 for Latin-1, which has no €.
+  const text = decoderFor(encoding, false).decode(head, { stream: true })
   const lines: Line[] = []
   for await (const some of linesOf(name, Readable.from([text]))) lines.push(...some)
   return goesOn && lines.length > 1 ? lines.slice(0, -1) : lines

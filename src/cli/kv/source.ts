@@ -41,6 +41,11 @@ export async function openSource(file: string, context: CommandContext): Promise
   return { ...source, head: new Uint8Array(), goesOn: false }
 }
 
+/** Standard input that is not read to its end keeps the process alive for as long as its writer is silent. */
+export function closeSource(file: string, context: CommandContext): void {
+  if (file === '-' && context.input instanceof Readable) context.input.destroy()
+}
+
 async function piped(name: string, input: AsyncIterable<Uint8Array>): Promise<Source> {
   const pieces = readable(name, input)
   const first: Uint8Array[] = []
