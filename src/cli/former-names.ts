@@ -65,8 +65,8 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
   nodes: NODES,
   member: NODES,
   'member add': {
-    type: 'agent --seeds HOST:7946',
-    note: 'on the new host; it joins by itself',
+    type: 'cluster code',
+    note: 'it shows how to start the agent of the new host, which joins by itself',
   },
   'member remove': { type: 'remove NODE', note: 'while it is up: `murmur decommission NODE`' },
   endpoint: { type: 'health --all' },
