@@ -41,6 +41,9 @@ export class AgentAbsent extends CommandFailure {
   }
 }
 
+/** An agent was to be asked at a port that is reserved for another protocol: trying again does not help. */
+export class ReservedPort extends CommandFailure {}
+
 /** The command was called wrongly: nothing was tried. */
 export function wrongUse(sentence: string): CommandFailure {
   return new CommandFailure(sentence, WRONG_USE)

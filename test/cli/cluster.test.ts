@@ -263,10 +263,11 @@ describe('the end, and a second start on the old data', () => {
     expect([code, err]).toEqual([1, expect.stringContaining('n1 ended by itself')])
   })
 
-  test('the advice names an agent that there is', async () => {
+  test('the advice for one agent needs no other', async () => {
     const { out } = await cluster.murmur('local', 'up', '-n', '1', '--detach')
     expect(out).toContain('Starting 1 agent ...')
-    expect(out).toContain('local kill n1 ')
+    expect(out).toContain('local add ')
+    expect(out).not.toMatch(/local kill|explain/)
     const again = await cluster.murmur('local', 'restart', 'n1')
     expect(again.out).toContain('n1 is up again (process')
     await cluster.murmur('local', 'down')

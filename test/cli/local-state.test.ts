@@ -45,9 +45,9 @@ afterEach(() => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-/** A process that passes for the agent n1. @returns its id */
-function played(at = dir): number | null {
-  const args = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', placesOf(at, 'n1').data]
+/** A process that passes for an agent. @returns its id */
+function played(at = dir, name = 'n1'): number | null {
+  const args = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', placesOf(at, name).data]
   const child = spawn(process.execPath, args, { stdio: 'ignore' })
   children.push(child)
   return child.pid ?? null
@@ -479,4 +479,32 @@ test('advice names the agent wherever a command without --api may ask another cl
   expect(apiOf(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
   // The cluster in the usual folder of that place would come before the usual port.
   expect(apiOf(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
+})
+
+test('who kills agents is advised to ask one that is left, and none where none is', async () => {
+  writeState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, played(dir, `n${i}`)))))
+  const [some, last] = [new FakeWorld(), new FakeWorld()]
+  expect(await run(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
+  expect(some.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
+  expect(await run(['local', 'kill', 'n3', 'n1', '--dir', dir], last)).toBe(1)
+  expect(last.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
+})
+
+test('an agent whose port no command may ask is not waited for', async () => {
+  const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
+  const formed = untilFormed(dir, agents, AbortSignal.timeout(3000), () => undefined)
+  await expect(formed).rejects.toThrow(/n1 cannot be asked.*another --base-port/)
+})
+
+test('what was grave while agents started is not the last word on them', async () => {
+  let looks = 0
+  await withServer(
+    (_, response) =>
+      json(response, { ...clusterStatus([nodeStatus(1)]), grave: ++looks === 1 ? 3 : 0 }),
+    async (api) => {
+      const agents = [{ ...agent(1, played()), api }]
+      const { signal } = new AbortController()
+      expect((await untilSettled(dir, agents, signal, false, () => undefined))?.grave).toBe(0)
+    },
+  )
 })

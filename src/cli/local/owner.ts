@@ -1,4 +1,5 @@
 /** `murmur local add`: waits until the new agent owns a part of the ring, and prints the records until then. */
+import { shown } from '../../base/shown.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { apiUrl, ask } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
@@ -7,12 +8,15 @@ import { follow } from '../client/follow.js'
 import { typedHere } from '../client/typed-here.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
+import { waitsOf } from '../layout/names.js'
 import { apiFlag, apiOf, runningAgents } from './cluster.js'
 import { isRunning, lastWords } from './process.js'
 import type { LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
 
 const POLL_MS = 100
+/** After so many looks what is waited for is told: most waits are over sooner. */
+const QUIET_LOOKS = 20
 
 /**
  * Waits until an agent owns tokens. Where there is no ring there is nothing to wait for.
@@ -27,6 +31,7 @@ export async function untilOwner(
   { stop, say }: { readonly stop: AbortSignal; readonly say: (line: string) => void },
 ): Promise<void> {
   let last = since
+  let wait = { what: '', looks: 0 }
   let refused: string | undefined
   const over = new AbortController()
   refusalOf(agent, over.signal).then(
@@ -50,6 +55,9 @@ export async function untilOwner(
         say(owned)
         return
       }
+      const what = shown(waitsOf(status?.waitingFor ?? []).join(', '))
+      wait = { what, looks: what === wait.what ? wait.looks + 1 : 0 }
+      if (what !== '' && wait.looks === QUIET_LOOKS) say(`Waiting for ${what}.`)
       await pause(POLL_MS, stop)
     }
   } finally {

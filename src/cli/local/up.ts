@@ -194,15 +194,19 @@ export class LocalUp {
   private advice(): string[] {
     const name = ownName()
     const dir = this.dirFlag()
-    const one = runningAgents(this.dir).slice(0, 3).at(-1)?.name ?? 'n3'
-    const rows = [
+    const running = runningAgents(this.dir)
+    const one = running.slice(0, 3).at(-1)?.name ?? 'n3'
+    const crash = [
       [`${name} local kill ${one}${dir}`, 'a crash: the others notice within seconds'],
       [`${name} explain ${one}${this.apiFlag()}`, `why ${one} is seen as it is`],
       [`${name} local restart ${one}${dir}`, 'back again, as itself'],
+    ]
+    const rows = [
+      ...(running.length === 1 ? [[`${name} local add${dir}`, 'a second agent']] : crash),
       [`${name} status --watch${this.apiFlag()}`, 'like this, wherever an agent runs'],
     ]
     const lines = trimmedLines(rows).map((line) => `  ${line}`)
-    const api = runningAgents(this.dir)[0]?.api ?? ''
+    const api = running[0]?.api ?? ''
     const page = splitAddress(api) === undefined ? [] : [`Or in a browser: http://${api}/`]
     return ['Try in another terminal:', ...lines, ...page]
   }

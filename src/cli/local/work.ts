@@ -35,15 +35,25 @@ export class LocalWork {
   }
 
   async kill(names: readonly string[]): Promise<void> {
-    for (const { name } of this.called(names))
-      await alone(this.dir, async () => {
-        const agent = agentOf(this.dir, name)
-        await killAgent(this.dir, agent)
-        this.say(
-          `Killed ${name} (process ${String(agent.pid)}); the others notice within seconds: ` +
-            `\`${ownName()} explain ${name}${apiFlag(this.dir, this.context.cwd)}\`.`,
-        )
-      })
+    const killed: LocalAgent[] = []
+    try {
+      for (const { name } of this.called(names))
+        await alone(this.dir, async () => {
+          const agent = agentOf(this.dir, name)
+          await killAgent(this.dir, agent)
+          killed.push(agent)
+        })
+    } finally {
+      // Only now is it known who is left to be asked.
+      for (const agent of killed) this.say(this.killedText(agent))
+    }
+  }
+
+  private killedText({ name, pid }: LocalAgent): string {
+    const killed = `Killed ${name} (process ${String(pid)})`
+    if (runningAgents(this.dir).length === 0) return `${killed}; no agent is left.`
+    const explain = `${ownName()} explain ${name}${apiFlag(this.dir, this.context.cwd)}`
+    return `${killed}; the others notice within seconds: \`${explain}\`.`
   }
 
   async restart(names: readonly string[]): Promise<void> {

@@ -149,7 +149,7 @@ function unwelcome(record: RingRecord, who: Newcomer): RequestVerdict | undefine
   const banned = bannedIn(record, who.hostId)
   if (banned !== undefined) {
     return refused(
-      `${who.name} was ${banned.as} at epoch ${banned.epoch}, and its host id is banned for good`,
+      `${who.name} ${banned.as === 'left' ? 'left' : `was ${banned.as}`} at epoch ${banned.epoch}, and its host id is banned for good`,
       ...joiningAnew(who.name),
     )
   }
