@@ -406,3 +406,36 @@ test('a change that waited for a dead node and was cancelled is not said to wait
   world.run(1000)
   expect(ringOf(n1).holds).toHaveLength(1)
 })
+
+test('a decommission that was one too many goes on when the one before it is cancelled', () => {
+  const { world, hosts } = founded(4, { seed: 1 })
+  const n1 = nth(hosts, 0)
+  kill(world, nth(hosts, 3))
+  intend(world, n1, leave(nth(hosts, 1)))
+  world.run(5)
+  intend(world, n1, leave(nth(hosts, 2)))
+  world.run(200)
+  intend(world, n1, { kind: 'cancel', move: nth(ringOf(n1).own, 0).id })
+  settle(world, [n1], (record) => membersIn(record).join() === 'n1,n2,n4')
+})
+
+test('the decommission of an old copy does not wait with those that it makes possible', () => {
+  const { world, hosts } = founded(5, { seed: 1 })
+  const [n1, n2, n4] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3)]
+  const old = new Map(n4.disk)
+  intend(world, n1, { kind: 'configure', name: 'app.a', value: '1' })
+  settle(world, hosts, ({ epoch }) => epoch === 2)
+  world.run(1000)
+  world.crash(n4)
+  n4.disk = old
+  world.start(n4, world.seedsOf(n4))
+  world.run(2000)
+  world.crash(n2)
+  kill(world, nth(hosts, 4))
+  for (const host of hosts.slice(1, 4)) {
+    intend(world, n1, leave(host))
+    world.run(10)
+  }
+  world.start(n2, world.seedsOf(n2))
+  settle(world, [n1], (record) => !membersIn(record).includes('n4'))
+})

@@ -137,22 +137,7 @@ export function strandedIn(
 ): Blocked[] {
   if (planned.kind === 'nothing') return []
   const unending = movesThatCannotEnd(record, planned, isAway, isMute)
-  const all = unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
-  const leave = lastLeaveIn(all, planned, isAway)
-  return leave === undefined ? all : [leave]
-}
-
-/** Leaves take voters from each other, and from the other changes of a plan: without the last one, these may go on. */
-function lastLeaveIn(
-  stranded: readonly Blocked[],
-  { taken }: NextRecord,
-  isAway: IsAway,
-): Blocked | undefined {
-  const last = taken.findLast(
-    ({ intent: { id, wish } }) =>
-      wish.kind === 'leave' && !isAway(wish.hostId) && stranded.some((each) => each.id === id),
-  )
-  return stranded.find(({ id }) => id === last?.intent.id)
+  return unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
 }
 
 /** The changes after which too few voters would be there: the ring could not even remove the dead any more. */

@@ -126,6 +126,8 @@ export class Proposals {
   /** Intents whose movement would wait for an absent node, or that do not fit; at most one entry for each intent. */
   private stranded: readonly Blocked[] = []
   private presenceRevision = -1
+  /** The intents that were pending when `stranded` was last looked at; at most all. */
+  private judged: readonly Intent[] = []
   /** Ids of the only intents that are proposed now, at most all, after a proposal with more did not pass; null: no such limit. */
   private only: ReadonlySet<string> | null = null
   /** The intents of the last proposal to which voters may object, by id in the order of the plan; at most all. */
@@ -226,7 +228,9 @@ export class Proposals {
     // Nothing of this is proposed: people read the reasons.
     const current = heldNamedNow(held, peers)
     // An intent that was withdrawn may have been what others were stranded by.
-    const isWithdrawn = this.stranded.some(({ id }) => intents.every((it) => it.id !== id))
+    const ids = new Set(intents.map(({ id }) => id))
+    const isWithdrawn = this.judged.some(({ id }) => !ids.has(id))
+    this.judged = intents
     if (isWithdrawn || peers.presenceRevision !== this.presenceRevision)
       [this.stranded, this.presenceRevision] = [[], peers.presenceRevision]
     // What this node would object to as a voter, and what others have objected to a short while ago.
@@ -236,7 +240,7 @@ export class Proposals {
         this.predecessor(intent, current.record, intents)
       return why === undefined ? [] : [{ id: intent.id, why, missing: [] }]
     })
-    this.objected = new Map([...this.objected].filter(([id]) => intents.some((it) => it.id === id)))
+    this.objected = new Map([...this.objected].filter(([id]) => ids.has(id)))
     const objected = [...this.objected].flatMap(([id, { why, until }]) =>
       now < until ? [{ id, why, missing: [] }] : [],
     )
@@ -252,7 +256,7 @@ export class Proposals {
     if (objections.length > 0) return undefined
     const stranded = this.strandedBy(current.record, next)
     if (stranded.length > 0) {
-      this.stranded = [...this.stranded, ...stranded]
+      this.stranded = [...this.stranded, ...this.toBlame(stranded, current, acks, next)]
       return undefined
     }
     const waiting = next.blocked.map((each) =>
@@ -260,6 +264,26 @@ export class Proposals {
     )
     this.blocked = [...waiting, ...withheld]
     return wanted
+  }
+
+  /**
+   * Changes of one plan take voters from each other. Those wait that could not go on alone either; if there is none, the last
+   * one does, and the others may go on without it.
+   */
+  private toBlame(
+    stranded: readonly Blocked[],
+    current: EncodedRecord,
+    acks: Acknowledged,
+    plan: Planned,
+  ): readonly Blocked[] {
+    if (stranded.length === 1 || plan.kind === 'nothing') return stranded
+    const intents = plan.taken
+      .map(({ intent }) => intent)
+      .filter((intent) => stranded.some(({ id }) => id === intent.id))
+    const alone = intents.flatMap((intent) =>
+      this.strandedBy(current.record, planned(current, { ...acks, intents: [intent] })),
+    )
+    return alone.length > 0 ? alone : stranded.filter(({ id }) => id === intents.at(-1)?.id)
   }
 
   /** What a planner cannot see: only dead nodes are given up, and no newcomer has the address of a live one. */
