@@ -11,7 +11,7 @@ import type { Factor, Replication } from './replication.js'
 import { MOST_MEMBERS, Ring } from './ring.js'
 import type { Topology } from './topology.js'
 import { differences, movedShare, transfer, type Transfer } from './transfer.js'
-import { warningsOf, type Warning } from './warnings.js'
+import { sameName, warningsOf, type Warning } from './warnings.js'
 
 export type WhatIf =
   | { readonly kind: 'add'; readonly member: Member; readonly tokens?: number }
@@ -86,13 +86,19 @@ export function planChange(
 ): PlanOrRefusal {
   const before = placementOf(topology)
   let state: State = { ring: before.ring, replication: topology.replication }
+  /** The nodes from before that have been out of the ring; at most one for each change. */
+  const gone = new Set<string>()
   for (const change of changes) {
     const next = apply(state, change, seed)
     if (typeof next === 'string') return { kind: 'refused', says: next }
     state = next
+    const isGoing = change.kind === 'remove' || change.kind === 'replace'
+    if (isGoing && before.ring.has(change.name)) gone.add(change.name)
   }
   const after = new Placement(state.ring, state.replication)
-  return { kind: 'plan', plan: compare(before, after, changes.at(-1)?.kind === 'rebalance') }
+  const plan = compare(before, after, changes.at(-1)?.kind === 'rebalance')
+  const again = [...gone].filter((name) => after.ring.has(name)).map(sameName)
+  return { kind: 'plan', plan: { ...plan, warnings: [...plan.warnings, ...again] } }
 }
 
 /** The plan that leads from one placement to another. @param isRebalanced see `warningsOf` */

@@ -5,7 +5,8 @@ import { placeOf, type Placement } from './placement.js'
 import { factorsOf } from './replication.js'
 
 export interface Warning {
-  readonly kind: 'rf-unreachable' | 'few-racks' | 'small-rack' | 'hot-node' | 'no-copies'
+  readonly kind:
+    'rf-unreachable' | 'few-racks' | 'small-rack' | 'hot-node' | 'no-copies' | 'same-name'
   /** The datacenter, rack or node concerned. */
   readonly about: string
   readonly says: string
@@ -23,6 +24,13 @@ export function warningsOf(placement: Placement, isRebalanced = false): Warning[
     ...groups.flatMap((group) => hotNode(group, placement, isRebalanced)),
     ...withoutCopies(placement),
   ]
+}
+
+/** A plan knows nodes by their names alone: it cannot tell a new one from the one that had its name. */
+export function sameName(name: string): Warning {
+  const taken = `${name} goes and comes again, and the figures take it to keep its rows`
+  const says = `${taken}: plan the new node under another name to count all that it copies`
+  return { kind: 'same-name', about: name, says }
 }
 
 function unreachable({ quotas, replication }: Placement): Warning[] {

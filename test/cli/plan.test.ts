@@ -101,6 +101,13 @@ describe('plan', () => {
     expect(await plan('change', ...changes)).toMatch(/^n1 leaves, m2 replaces n2, 2 copies in dc1,/)
   })
 
+  test('change warns that a node which leaves and comes again is taken to keep its rows', async () => {
+    const again = (name: string): Promise<string> =>
+      plan('change', '--remove', 'n1', '--add', `${name}:dc1:r1`)
+    expect(await again('n1')).toMatch(/^Warning: n1 goes and comes again.*another name/m)
+    expect(await again('n7')).not.toMatch(/comes again/)
+  })
+
   test('change counts what the replicas that stay copy before there are fewer', async () => {
     const fewer = ['--rf', 'dc1=2', '--data', '1GiB']
     expect(await plan('change', ...fewer)).toMatch(/^2 copies in dc1\. .* data moves, 2(\.0+)? GiB/)

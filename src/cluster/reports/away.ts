@@ -285,7 +285,7 @@ const FROZEN: AdvisedStep = { do: 'read', section: 'ring.frozen', when: 'disk go
 /**
  * A living agent at the address of a member that is down, or a newcomer with its name, or one that asks for its place.
  * A member of another name is none, since addresses are handed out again; nor is a member at another address, since agents on
- * one host have the same name by default.
+ * one host have the same name by default; nor is a newcomer there which says that it does not join.
  */
 function successorOf(
   record: RingRecord,
@@ -299,9 +299,11 @@ function successorOf(
     if (liveness === 'down' || gone !== null) return false
     const isOutside = memberOf(record, hostId) === undefined
     const isHere = address === old.address
+    const told = findingsIn(each)
+    const isComing = isOutside && told.every(({ code }) => code !== 'node.outside')
     return (
-      (name === old.name ? isHere || isOutside : isHere && isOutside) ||
-      findingsIn(each).some(({ steps }) => steps.some((step) => isReplacing(step, former)))
+      (name === old.name ? isHere || isComing : isHere && isOutside) ||
+      told.some(({ steps }) => steps.some((step) => isReplacing(step, former)))
     )
   })
 }
