@@ -145,6 +145,8 @@ const LANES = 3
 const LANE = 8
 /** With more tokens, these are not marked. */
 const MOST_TICKS = 400
+/** More refilled ranges are narrower than a pixel, and get one arc each. */
+const MOST_REFILLS = 2000
 
 /** The bands as an SVG group. */
 function bands(plan: Plan, colours: Colours): string {
@@ -156,10 +158,16 @@ function bands(plan: Plan, colours: Colours): string {
   ])
 }
 
+type Drawn = Pick<Transfer, 'range' | 'share' | 'source' | 'target'>
+
 /** All copies in the order of their ranges, in which they are given their bands. */
-function copiesOf({ transfers, refills }: Plan): readonly Transfer[] {
+function copiesOf({ transfers, refills }: Plan): readonly Drawn[] {
   if (refills.length === 0) return transfers
-  return [...transfers, ...refills].sort((a, b) => compareTokens(a.range.right, b.range.right))
+  const most = refills.length > MOST_REFILLS ? 1 : Infinity
+  const refilled = refills.flatMap(({ range, share, targets }) =>
+    targets.slice(0, most).map((target) => ({ range, share, source: undefined, target })),
+  )
+  return [...transfers, ...refilled].sort((a, b) => compareTokens(a.range.right, b.range.right))
 }
 
 function owners({ ring }: Placement, colours: Colours): string[] {
@@ -171,7 +179,7 @@ function owners({ ring }: Placement, colours: Colours): string[] {
   })
 }
 
-function received(transfers: readonly Transfer[], colours: Colours): string[] {
+function received(transfers: readonly Drawn[], colours: Colours): string[] {
   const ends = Array.from({ length: LANES }, () => -1)
   return transfers.map(({ range, share, source, target }) => {
     const left = shareBetween(MIN_TOKEN, range.left)

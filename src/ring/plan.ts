@@ -6,7 +6,8 @@ import type { Member } from './member.js'
 import { imbalanceOf, ownershipOf } from './ownership.js'
 import { Placement } from './placement.js'
 import { rebalance } from './rebalance.js'
-import { areTooFewLeft, refillsIn } from './refill.js'
+import { shareOf, type Range } from './range.js'
+import { areTooFewLeft, stayersOf } from './refill.js'
 import type { Factor, Replication } from './replication.js'
 import { MOST_MEMBERS, Ring } from './ring.js'
 import type { Topology } from './topology.js'
@@ -48,6 +49,17 @@ export interface Flow {
   readonly ranges: number
 }
 
+/** A range whose remaining replicas copy. One entry stands for all of them: a large ring has millions of such copies. */
+export interface RefilledRange {
+  readonly range: Range
+  /** The replicas that have the range before and after. */
+  readonly targets: readonly Member[]
+  /** All replicas before. */
+  readonly olds: readonly Member[]
+  /** The width of the range as a share of the ring. */
+  readonly share: number
+}
+
 export interface Plan {
   readonly before: Placement
   readonly after: Placement
@@ -56,7 +68,7 @@ export interface Plan {
   /** The copies to new replicas. */
   readonly transfers: readonly Transfer[]
   /** The copies to replicas that keep their range, where others leave it: they take what they may have missed. */
-  readonly refills: readonly Transfer[]
+  readonly refills: readonly RefilledRange[]
   /** Of both kinds of copies, as all figures of a plan; largest first. */
   readonly flows: readonly Flow[]
   /** The data that is copied, as a share of the ring: 1 is one copy of everything. */
@@ -105,8 +117,8 @@ export function planChange(
 export function compare(before: Placement, after: Placement, isRebalanced = false): Plan {
   const transfers = transfer(before, after)
   const refills = refillsBetween(before, after)
-  const copies = [...transfers, ...refills]
-  const flows = flowsOf(copies)
+  const refilled = refills.reduce((sum, { share, targets }) => sum + share * targets.length, 0)
+  const flows = flowsOf(copiesIn(transfers, refills))
   return {
     before,
     after,
@@ -114,21 +126,33 @@ export function compare(before: Placement, after: Placement, isRebalanced = fals
     transfers,
     refills,
     flows,
-    moved: movedShare(copies),
+    moved: movedShare(transfers) + refilled,
     imbalance: { before: imbalanceOf(before), after: imbalanceOf(after) },
     warnings: warningsOf(after, isRebalanced),
   }
 }
 
-/** A refill has no single source: it merges the other old replicas, of which those in its datacenter come first. */
-function refillsBetween(before: Placement, after: Placement): Transfer[] {
+function refillsBetween(before: Placement, after: Placement): RefilledRange[] {
   if (!areTooFewLeft(before, after)) return []
-  return refillsIn(differences(before, after)).map(({ range, target, olds, share }) => {
-    const { id, dc } = target
-    const near = olds.filter((old) => old.dc === dc && old.id !== id)
-    const far = olds.filter((old) => old.dc !== dc && old.id !== id)
-    return { range, target, source: undefined, others: [...near, ...far], dc, share }
+  return differences(before, after).flatMap(({ range, parties }) => {
+    const targets = stayersOf(parties)
+    return targets.length === 0 ? [] : { range, targets, olds: parties.olds, share: shareOf(range) }
   })
+}
+
+type Copy = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
+
+/** A refill merges other old replicas. It is counted for the first of them, in its datacenter if there is one. */
+function* copiesIn(
+  transfers: readonly Transfer[],
+  refills: readonly RefilledRange[],
+): Generator<Copy> {
+  yield* transfers
+  for (const { targets, olds, share } of refills)
+    for (const target of targets) {
+      const others = olds.filter(({ id }) => id !== target.id)
+      yield { source: others.find(({ dc }) => dc === target.dc), others, target, share }
+    }
 }
 
 interface State {
@@ -196,7 +220,7 @@ function unknownNode(name: string, ring: Ring): string {
 }
 
 /** Sums up transfers by source and target. @returns the largest flows first */
-export function flowsOf(transfers: readonly Transfer[]): Flow[] {
+export function flowsOf(transfers: Iterable<Copy>): Flow[] {
   const flows = new Map<string, Flow>()
   for (const { source, others, target, share } of transfers) {
     const from = source ?? others[0]

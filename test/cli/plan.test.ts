@@ -115,7 +115,9 @@ describe('plan', () => {
     expect(json).toMatchObject({
       moved: expect.closeTo(2),
       transfers: [],
-      refills: expect.arrayContaining([expect.objectContaining({ from: null, to: 'n1' })]),
+      refills: expect.arrayContaining([
+        expect.objectContaining({ to: ['n1', expect.any(String)] }),
+      ]),
     })
     expect(await readFile(join(folder, 'few.svg'), 'utf8')).not.toMatch(
       /nothing (moves|is copied)/i,

@@ -61,7 +61,13 @@ export function changeJson(plan: Plan, sizes?: Sizes): object {
       ...bytes(share),
     })),
     transfers: plan.transfers.map(transferJson),
-    refills: plan.refills.map(transferJson),
+    refills: plan.refills.map(({ range, olds, targets, share }) => ({
+      left: formatToken(range.left),
+      right: formatToken(range.right),
+      from: olds.map(({ id }) => id),
+      to: targets.map(({ id }) => id),
+      share,
+    })),
     warnings,
   }
 }
