@@ -100,7 +100,7 @@ const page = v.pipe(
   v.check((path) => Number(/^:(\d+)/.exec(path)?.[1] ?? 0) <= 65_535, 'no such port'),
 )
 
-const service = v.strictObject({
+const serviceFields = v.strictObject({
   /** One part of a DNS name, for services are found by names. */
   name: v.pipe(
     v.string(),
@@ -126,6 +126,18 @@ const service = v.strictObject({
   /** Seconds after which it fails unless it has said that it is well. */
   heartbeat: v.optional(seconds),
 })
+
+/** The fields alone take more, for they also read what an agent has stored. An address of IPv6 has two colons at least. */
+const service = v.pipe(
+  serviceFields,
+  v.forward(
+    v.check(
+      ({ host = '' }) => host.split(':').length !== 2,
+      'an IP address or a name, without a port',
+    ),
+    ['host'],
+  ),
+)
 
 /** What a service says of itself, or an operator of it. One that drains does so until it has `resumed`, or is started again. */
 const health = v.strictObject({

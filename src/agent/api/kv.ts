@@ -11,6 +11,7 @@ import { grouped } from '../../base/grouped.js'
 import { known } from '../../base/assert.js'
 import { parsedJson } from '../../base/json.js'
 import { LEVELS, type Level } from '../../base/level.js'
+import { shellWord } from '../../base/shell-word.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { Route } from '../../client/routes.js'
 import { BATCH_MAX, wishes } from '../../client/wishes.js'
@@ -476,7 +477,8 @@ function lockRefusal(
 }
 
 function nextFor(lock: string, fence: Fence | undefined): string {
-  if (fence === undefined) return `Take that lock and show its token: --fence ${lock}:TOKEN.`
+  if (fence === undefined)
+    return `Take that lock and show its token: --fence ${shellWord(`${lock}:TOKEN`)}.`
   if (fence.lock !== lock) return 'Show the token of that lock; a row has one lock.'
   return 'Another holder was granted the lock since: end your work.'
 }

@@ -71,6 +71,8 @@ function away(dataDir: string): string[] {
   for (let i = 2; existsSync(target); i++) target = `${base}-${i}`
   if (!isMounted) return ['mv', path, target]
   const others = ['-mindepth', '1', '-maxdepth', '1', '!', '-name', `${AWAY}*`]
+  // That folder is the disk's own, and only root may move it.
+  others.push('!', '-name', 'lost+found')
   const move = `mkdir "$1" && find -H "$0" ${others.map(shellWord).join(' ')} -exec mv -t "$1" {} +`
   return ['sh', '-c', move, path, target]
 }

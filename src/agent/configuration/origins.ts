@@ -73,8 +73,14 @@ function renamed({ usual, of }: Origins, message: string): string {
 function written(origin: Exclude<Origin, 'flag'>, key: string, value?: string): string {
   if (typeof origin === 'object' && 'variable' in origin)
     return value === undefined ? origin.variable : `${origin.variable}=${value}`
-  const said = value === undefined ? key : `${key}: ${value}`
+  const said = value === undefined ? key : `${key}: ${quoted(value)}`
   return origin === 'program' ? `\`${said}\`` : `\`${said}\` in ${origin.file}`
+}
+
+/** A word of a shell as YAML reads it: there a bracket begins a list, and a backslash keeps no quote. */
+function quoted(word: string): string {
+  if (!word.startsWith('[') && !word.includes("\\'")) return word
+  return JSON.stringify(word.replace(/'([^']*)'|\\(')/g, '$1$2'))
 }
 
 /** An operator's mistake in the words of whoever made it; anything else as it is. */

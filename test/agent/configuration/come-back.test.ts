@@ -1,7 +1,7 @@
 /** The way back of a host that gets a new data directory: all that it has to be told, and nothing else. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
@@ -65,12 +65,14 @@ test('a directory on another disk is emptied, also where it is named by a link',
   const disk = mkdtempSync('/dev/shm/murmur-back-')
   try {
     mkdirSync(join(disk, 'rows'))
+    mkdirSync(join(disk, 'lost+found'), { mode: 0 })
     const dataDir = join(base, 'data')
     symlinkSync(disk, dataDir)
     const [step] = startAnew({ ...KEYLESS, dataDir })
     const [command = '', ...words] = step?.do === 'run' ? step.argv : []
     execFileSync(command, words)
     expect(existsSync(join(dataDir, 'rows'))).toBe(false)
+    rmdirSync(join(disk, 'lost+found'))
   } finally {
     rmSync(disk, { recursive: true })
   }

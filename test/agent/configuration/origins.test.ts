@@ -35,7 +35,8 @@ test.each([
 test.each([
   ['with --dc US-EAST, and', 'with `dc: US-EAST` in a.yaml, and'],
   ['with --dc dc1 --tokens 16.', 'with `dc: dc1` in a.yaml MURMUR_TOKENS=16.'],
-  ["with --dc 'Joe'\\''s rack'.", "with `dc: 'Joe'\\''s rack'` in a.yaml."],
+  ["with --dc 'Joe'\\''s rack'.", 'with `dc: "Joe\'s rack"` in a.yaml.'],
+  ['with --dc [::]:7946, which', 'with `dc: "[::]:7946"` in a.yaml, which'],
   ['(with --dc eu-west.a)', '(with `dc: eu-west.a` in a.yaml)'],
   ["--dc doesn't change.", "`dc` in a.yaml doesn't change."],
 ])('a value stays whole, and with its setting: %s', (message, said) => {

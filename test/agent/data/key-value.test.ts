@@ -405,6 +405,13 @@ describe('rows that a lock guards', () => {
     expect(behind.size).toBe(0)
   })
 
+  test('name their lock as a shell takes it', async () => {
+    await putRow(kv('n1'), shown('my till:1'), 'apple', apple)
+    expect((await putRow(kv('n1'), asked(), 'apple', apple)).body).toMatchObject({
+      error: { next: expect.stringContaining("--fence 'my till:TOKEN'") },
+    })
+  })
+
   test('are free once it has deleted them', async () => {
     await putRow(kv('n1'), shown('till:1'), 'apple', apple)
     expect(await putRow(kv('n2'), shown('till:1'), 'apple', null)).toMatchObject({ status: 200 })
