@@ -6,6 +6,8 @@ const DEFAULT_PORT = 7980
 
 /** The fact by which a node tells all where its API is. */
 export const API_FACT = 'apiAddress'
+/** `https` where that API speaks it, else absent. Agents of earlier releases do not say it. */
+export const SCHEME_FACT = 'apiScheme'
 
 /**
  * The URL of an agent, without a slash at its end, from HOST:PORT, a bare host or an HTTP URL;

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { answers } from './answers.js'
 import { ClientError } from './client-error.js'
-import { doorsIn } from './doors.js'
+import { doorsIn, isGuessed } from './doors.js'
 import { MEANT_HOST } from './meant.js'
 import { jsonIn, request, type RequestOptions, type Via } from './request.js'
 import { viaOf } from './socket.js'
@@ -22,6 +22,8 @@ const PAUSE_MS = 100
  * cut off unheard.
  */
 const STOPPING_MS = 1000
+/** Until an agent must have said that it is there, unless the request has a time of its own. */
+const KNOCK_MS = 5000
 
 /** An answer, and whose it is. */
 export interface AgentResponse {
@@ -142,6 +144,8 @@ export class Agents {
     const meant = hostId === undefined ? {} : { [MEANT_HOST]: hostId }
     const headers = { ...shown, ...meant, ...question.headers }
     const via = this.options.via ?? viaOf(url, this.options.fetch)
+    if (token !== undefined && hostId !== undefined && url !== this.last && isGuessed(url))
+      await knock(url, via, question)
     try {
       return await request(url, via, path, { ...question, headers })
     } catch (error) {
@@ -167,6 +171,22 @@ export class Agents {
     } catch {
       // Those that were named are known all the same.
     }
+  }
+}
+
+/** Asks without a token whether an agent answers there. @throws {ClientError} */
+async function knock(
+  url: string,
+  via: Via,
+  { signal, patience = KNOCK_MS }: RequestOptions,
+): Promise<void> {
+  try {
+    await request(url, via, '/livez', { signal, patience, whole: true })
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'agent.silent') throw error
+    signal?.throwIfAborted()
+    // The request itself was not sent, so another agent may be asked.
+    throw new ClientError({ code: 'agent.absent', message: error.message }, 0, error.cause)
   }
 }
 

@@ -1,6 +1,6 @@
 /** Where the agents of other nodes answer, as the asked one knows it. */
 import { isLoopback, isSameHost, splitAddress } from '../base/address.js'
-import { agentUrl, API_FACT, socketPathOf } from './address.js'
+import { agentUrl, API_FACT, SCHEME_FACT, socketPathOf } from './address.js'
 import type { GossipMember, GossipTable } from './answers.js'
 
 /** The URL at which an agent can be asked from here, or why it cannot be asked. */
@@ -17,8 +17,17 @@ export function doorOf(member: GossipMember, { members }: GossipTable, asked: st
   const near = sameHost && isOnThisHost(asked)
   if (isLoopback(api.host) && !near)
     return { closed: `its API listens on its own host alone, at ${told}` }
-  // All agents of a cluster are taken to speak as the asked one does.
-  return { url: agentUrl(asked.startsWith('https:') ? `https://${told}` : told) ?? told }
+  // Whoever began with HTTPS never goes on without it.
+  const isSecure = asked.startsWith('https:') || member.facts.some(({ key }) => key === SCHEME_FACT)
+  return { url: agentUrl(isSecure ? `https://${told}` : told) ?? told }
+}
+
+/**
+ * Whether a door is plain HTTP by a guess: an agent of an earlier release does not say that it speaks HTTPS. A token is sent
+ * there only once a request without one was answered.
+ */
+export function isGuessed(door: string): boolean {
+  return door.startsWith('http:')
 }
 
 /**
@@ -30,11 +39,12 @@ export function doorsIn(table: GossipTable, asked: string): ReadonlyMap<string, 
   const up = present.filter(({ liveness }) => liveness === 'up')
   const here = present.find(({ self }) => self)?.dc
   const distance = ({ dc }: GossipMember): number => (dc === here ? 0 : 1)
-  // An agent that hears no other one may be cut off itself.
-  const there = up.length > 1 ? up : present
+  // An agent that hears no majority may be cut off itself: the others come last.
+  const doubted =
+    up.length > present.length / 2 ? [] : present.filter(({ liveness }) => liveness !== 'up')
   return new Map(
-    there
-      .sort((a, b) => distance(a) - distance(b))
+    [up, doubted]
+      .flatMap((members) => members.sort((a, b) => distance(a) - distance(b)))
       .flatMap((member) => {
         const door = doorOf(member, table, asked)
         return 'url' in door ? [[door.url, member.hostId]] : []

@@ -1,6 +1,9 @@
 /** `murmur drain` and `leave` against agents that are played. */
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { run } from '../../src/cli/run.js'
 import { FakeWorld, id, json, withServer } from './fake-world.js'
 
@@ -149,6 +152,10 @@ describe('a node that is named', () => {
     let code = -1
     await withServer(
       (request, response) => {
+        if (request.url === '/livez') {
+          requests.push(`GET /livez, token: ${request.headers.authorization ?? 'none'}`)
+          return json(response, { alive: true })
+        }
         if (request.url !== '/v1/info') {
           requests.push(`${request.method ?? ''} ${request.url ?? ''}`)
           const status = request.method === 'POST' ? 202 : 200
@@ -185,6 +192,22 @@ describe('a node that is named', () => {
     expect(await stopped('drain n2')).toMatchObject({ code: 0, requests: ['POST /v1/drain'] })
     const check = await stopped('drain --check n2')
     expect(check).toMatchObject({ code: 0, out: 'n2 may stop now.\n', requests: ['GET /v1/drain'] })
+  })
+
+  test('gets the token only once it has answered plain HTTP without one', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'murmur-stopping-'))
+    writeFileSync(join(folder, 'token'), 'secret')
+    const env = jest.replaceProperty(process, 'env', {
+      ...process.env,
+      MURMUR_TOKEN_FILE: join(folder, 'token'),
+    })
+    try {
+      const { requests } = await stopped('leave n2')
+      expect(requests).toEqual(['GET /livez, token: none', 'POST /v1/leave'])
+    } finally {
+      env.restore()
+      rmSync(folder, { recursive: true })
+    }
   })
 
   test.each(['drain --if-safe', 'leave --if-safe --wait 60', 'drain --check --wait 60'])(

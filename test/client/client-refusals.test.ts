@@ -230,6 +230,47 @@ test.each([
   expect(played.writers).toEqual([port])
 })
 
+test('a client that heard of the cluster from a minority of two knows the others too', async () => {
+  const played = new Played()
+  played.moods = ['answers', 'answers', 'answers', 'answers']
+  played.unlike = [{}, { liveness: 'down' }, { liveness: 'down' }]
+  const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
+  await client.get('k', 'x')
+  await new Promise((resolve) => setImmediate(resolve))
+  played.moods = ['is gone', 'answers', 'answers', 'answers']
+  await client.put('k', 'x', 'v')
+  played.moods = ['is gone', 'answers', 'answers', 'is gone']
+  await client.put('k', 'x', 'v')
+  expect(played.writers).toEqual([4, 2])
+})
+
+const secure = [
+  { key: API_FACT, version: 2, size: 11, text: '127.0.0.1:2' },
+  { key: 'apiScheme', version: 1, size: 5, text: 'https' },
+]
+
+test.each([
+  ['says so is asked by HTTPS', { facts: secure }, 2],
+  ['is too old to say so is passed over', {}, 3],
+])('an agent that speaks HTTPS and %s, with no token in the clear', async (_, told, port) => {
+  const played = new Played()
+  played.moods = ['answers', 'answers', 'answers']
+  played.unlike = [{}, told]
+  const readable: unknown[] = []
+  const fetch: typeof globalThis.fetch = (url, init) => {
+    if (typeof url !== 'string' || !url.startsWith('http://127.0.0.1:2/'))
+      return played.fetch(url, init)
+    readable.push(new Headers(init?.headers).get('authorization') ?? [])
+    return Promise.reject(new TypeError('fetch failed'))
+  }
+  const client = new Client({ agents: '127.0.0.1:1', token: 'secret', fetch })
+  await client.get('k', 'x')
+  await new Promise((resolve) => setImmediate(resolve))
+  played.moods = ['is gone', 'answers', 'answers']
+  await client.put('k', 'x', 'v').catch(() => undefined)
+  expect([readable.flat(), played.writers]).toEqual([[], [port]])
+})
+
 test('an agent that is set up anew, and has met nobody, does not make a client forget the others', async () => {
   const played = new Played()
   played.moods = ['answers', 'answers']

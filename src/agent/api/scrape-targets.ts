@@ -4,6 +4,7 @@
  */
 import { isLoopback, isSameHost, splitAddress } from '../../base/address.js'
 import { known } from '../../base/assert.js'
+import { SCHEME_FACT } from '../../client/address.js'
 import type { GossipView } from '../../gossip/view.js'
 import { apiOf } from './api-fact.js'
 
@@ -16,7 +17,7 @@ interface ScrapeTarget {
 interface Asker {
   /** It asks from this host, so it reaches agents that listen on loopback alone. */
   readonly isNear: boolean
-  /** Over HTTPS: all agents of a cluster are taken to speak as this one does. */
+  /** Over HTTPS: then all agents are taken to speak it, also those that do not say so. */
   readonly isSecure: boolean
 }
 
@@ -28,7 +29,6 @@ export function scrapeTargets(
     members.find((member) => member.self),
     'oneself among the members',
   )
-  const scheme = isSecure ? { __scheme__: 'https' } : {}
   return members
     .filter(({ gone }) => gone === null)
     .flatMap(({ name, address, dc, rack, facts }) => {
@@ -36,6 +36,8 @@ export function scrapeTargets(
       const host = splitAddress(api)?.host
       const isHere = isNear && isSameHost(address, self.address)
       if (host === undefined || (isLoopback(host) && !isHere)) return []
+      const isHttps = isSecure || facts.some(({ key }) => key === SCHEME_FACT)
+      const scheme = isHttps ? { __scheme__: 'https' } : {}
       // Not `node`, which is a label of metrics that tell of another one.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]
     })

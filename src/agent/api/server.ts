@@ -66,6 +66,7 @@ export async function openApi(
 ): Promise<Api> {
   const { names = [], anyName = false, isFree = false, access, certificate } = options
   if ('path' in place) {
+    certificate?.close()
     // No browser reaches a Unix socket, so there are no names of hosts to check.
     const door = new ApiDoor(sources, undefined, { access })
     const server = door.add()

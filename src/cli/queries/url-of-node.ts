@@ -1,7 +1,8 @@
 /** Finds the agent of another node than the asked one. */
 import { shellWord } from '../../base/shell-word.js'
 import { shown } from '../../base/shown.js'
-import { doorOf } from '../../client/doors.js'
+import { apiToken } from '../../agent/api/own-token.js'
+import { doorOf, isGuessed } from '../../client/doors.js'
 import { ask, shortUrl } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 
@@ -29,6 +30,8 @@ export async function urlOfNode(asked: string, called: string, command: string):
       `${name} cannot be asked from here, ${door.closed}: type \`murmur ${command}\` on its host, ` +
         `or \`murmur ${command} --api HOST:PORT\` with the address of its API.`,
     )
+  if (!member.self && isGuessed(door.url) && apiToken() !== undefined)
+    await ask(door.url, 'GET /livez', {}, { withoutToken: true })
   const info = await ask(door.url, 'GET /v1/info', {})
   if (info.hostId === hostId) return door.url
   throw new CommandFailure(

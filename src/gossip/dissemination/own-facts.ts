@@ -18,6 +18,7 @@ const SHOWN = [
   'findings',
   'shares',
   'apiAddress',
+  'apiScheme',
   'ownProgram',
   ...['services', 'services.unwell'],
 ] as const

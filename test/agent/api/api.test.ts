@@ -439,6 +439,25 @@ test('agents on several addresses of loopback are scraped from their host', () =
   expect([from(true).length, from(false).length]).toEqual([2, 0])
 })
 
+test('an agent that speaks HTTPS is scraped so, however the list was asked for', () => {
+  const facts = [
+    { key: 'apiScheme', version: 1, value: Buffer.from('https') },
+    { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
+  ]
+  const members = [member(1, 'n1', { facts })]
+  expect(scrapeTargets({ ...view, members }, { isNear: true, isSecure: false })).toMatchObject([
+    { labels: { __scheme__: 'https' } },
+  ])
+})
+
+test.each([
+  ['10.0.0.7', true],
+  ['2001:db8::1', true],
+  ['10.0.0.7:8080', false],
+])('%s as the host of a service: %s', (host, isTaken) => {
+  expect(v.is(wishes.service, { name: 'web', port: 80, host })).toBe(isTaken)
+})
+
 test('a name of a megabyte in a path is refused with a sentence', async () => {
   const path = `/v1/locks/${'x'.repeat(1024 * 1024)}`
   expect(await ask(path, { method: 'POST' })).toMatchObject({

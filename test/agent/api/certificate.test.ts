@@ -146,6 +146,16 @@ test('a key of another kind than the certificate is told of, and replaces no pai
   expect(await shownBy(started)).toBe('murmur.test')
 })
 
+test('an agent tells others that it speaks HTTPS, unless it listens at a socket', async () => {
+  const told = (of: Agent): string[] =>
+    of.node.view(of.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
+  const secure = await start()
+  expect(told(secure)).toContain('apiScheme')
+  await secure.stop('now')
+  const local = await start({ api: `unix:${join(base, 'api.sock')}` })
+  expect(told(local)).not.toContain('apiScheme')
+})
+
 test('the command asks over HTTPS with a token, and holds locks so', async () => {
   await buildCommand()
   const { token, line } = newGrant('alice', 'rows')
