@@ -215,7 +215,8 @@ export class RowServices {
     this.repairer.hasten()
     await waitFor(async () => {
       await this.repairer.refresh()
-      return this.catchUp.provedTo > 0 && !moves.some(({ id }) => sight.isUnderWay(id))
+      const isProved = this.catchUp.provedTo > 0 && !this.repairer.isOutdated
+      return isProved && !moves.some(({ id }) => sight.isUnderWay(id))
     })
     if (!stop.isOver) this.catchUp.lacks(false)
     return !stop.isOver

@@ -4,6 +4,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import { known } from '../../src/base/assert.js'
+import type { WorkerClock } from '../../src/base/timers.js'
+import { factBytes } from '../../src/rows/repair/cleaned-fact.js'
 import { piecesOf } from '../../src/rows/repair/piece.js'
 import { REPAIR_LEVEL } from '../../src/cluster/record/features.js'
 import { CatchUp } from '../../src/rows/repair/catch-up.js'
@@ -22,6 +24,7 @@ import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { TcpRpc } from '../../src/agent/data/tcp-rpc.js'
 import { MemoryWal } from '../agent/data/rig.js'
 import { until } from '../until.js'
+import { VirtualTime } from '../virtual-time.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 const bare = founders('n1', 'n2', 'n3')
@@ -189,7 +192,7 @@ test('a node that keeps no range any more waits for no proof', async () => {
 })
 
 /** Those of n1, which reach nobody. */
-async function servicesWith(sleep: () => Promise<void>) {
+async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
   const nothing = (): undefined => undefined
   const node = { records: [withKeyspace(bare)], trusted: true, isPresent: () => true }
   const sight = new NodeSight({ ...node, addressOf: nothing, time: () => STARTED }, idOf('n1'), '')
@@ -204,7 +207,7 @@ async function servicesWith(sleep: () => Promise<void>) {
     misses: new MissedLog({ missed: [] }, files),
     rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
     settings: { rate: 0, linkRate: 0, parallel: 1 },
-    time: { ...machineClock, sleep },
+    time: { ...machineClock, sleep, ...clock },
     ...{ life: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
     onEarlier: nothing,
   })
@@ -249,4 +252,32 @@ test('lost rows are not back before the movements have ended that were under way
   moving('begun after the loss')
   await until(() => isWhole === true, 'whole')
   await services.close()
+})
+
+test('nor by the proof of the ranges that the node kept before a movement brought it more', async () => {
+  const time = new VirtualTime()
+  const { services, sight } = await servicesWith(turn, time.clock())
+  const before = { ...withKeyspace(bare, 1).record, features: REPAIR_LEVEL }
+  const moves = [{ id: 'under way' }] as unknown as typeof before.moves
+  const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
+  const isUnderWay = jest.spyOn(sight, 'isUnderWay').mockReturnValue(true)
+  const cleaned = before.members.map(({ hostId }) => [hostId, factBytes(before.epoch)] as const)
+  jest.spyOn(sight, 'said').mockReturnValue(new Map(cleaned))
+  let isWhole = false
+  void services.regain().then((outcome) => (isWhole = outcome))
+  record.mockReturnValue(before)
+  await turn()
+  services.repairer.begin()
+  await time.until(() => false, 5000)
+  expect(services.repairer.proofs).toMatchObject([{ upTo: expect.any(Number) }])
+  // The new ranges are not compared, for their other replicas cannot be reached.
+  record.mockReturnValue({
+    ...withKeyspace(bare, 3).record,
+    epoch: before.epoch + 1,
+    features: REPAIR_LEVEL,
+  })
+  isUnderWay.mockReturnValue(false)
+  await time.until(() => isWhole, 10_000)
+  await services.close()
+  expect(isWhole).toBe(false)
 })

@@ -379,3 +379,18 @@ test('a round deletes no row that most replicas have, though one of them alone w
     expect(held && readVersion(held)?.value).toEqual(new TextEncoder().encode('kept'))
   }
 })
+
+test('a round deletes no row that one replica has lost while another one overwrites it', async () => {
+  const replicas = cluster()
+  const named = (name: string) => known(replicas.get(idOf(name)), 'a replica')
+  const [kept, halfDone] = [row(1, 5, 'kept'), row(1, NOW + 1, 'half done')]
+  for (const { versions } of replicas.values()) await versions.put(kept)
+  await runRound(replicas, WHOLE)
+  await named('n1').storage.write([{ key: kept.key, value: null }])
+  await named('n3').versions.put(halfDone)
+  expect((await runRound(replicas, WHOLE)).equal).toBe(false)
+  expect(await named('n2').storage.get(kept.key)).toEqual(kept.value)
+  expect((await runRound(replicas, WHOLE, { time: NOW + 1 })).equal).toBe(true)
+  for (const { storage } of replicas.values())
+    expect(await storage.get(kept.key)).toEqual(halfDone.value)
+})

@@ -273,3 +273,15 @@ test.each([
   down.clear()
   expect(await get()).toBe('0.90')
 })
+
+test('a write ends the damage of an only copy, though the note that rows are guarded is damaged too', async () => {
+  const { a, b, c, put, get } = replicas({ layout: withKeyspace(founders('n1', 'n2', 'n3'), 1) })
+  await put('0.70')
+  for (const { storage } of [a, b, c]) {
+    const read = storage.get.bind(storage)
+    storage.isDamaged = true
+    storage.get = (key) =>
+      readUtf8(key) === '!g' ? Promise.reject(new DamagedRow(key, 'wrong')) : read(key)
+  }
+  expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
+})

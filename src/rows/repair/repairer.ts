@@ -108,6 +108,11 @@ export class Repairer implements Proving {
     return this.rota.pieces
   }
 
+  /** Whether the pieces, and so the proofs, are still those of an earlier record: they may leave out ranges. */
+  get isOutdated(): boolean {
+    return this.rota.isOutdatedAt(this.parts.sight.epoch)
+  }
+
   get proofs(): readonly Proof[] {
     const { sight } = this.parts
     const labels = [...new Set(this.rota.pieces.map(({ keyspace }) => keyspace))].sort()

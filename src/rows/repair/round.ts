@@ -14,7 +14,7 @@ import { compareBytes } from '../../base/byte-order.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { distinctTokens, previousToken, sameToken, type Token } from '../../ring/token.js'
-import { endOf } from '../version.js'
+import { endOf, millisIn } from '../version.js'
 import { majority } from '../../cluster/record/record.js'
 import type { Entry } from '../storage.js'
 import { cellsFor, Filter } from './filter.js'
@@ -68,6 +68,13 @@ interface Brought {
 interface Gone {
   readonly by: HostId
   readonly key: Uint8Array
+}
+
+/** A row that some replicas hold, and that those in `by` know to be deleted. */
+interface Disputed {
+  readonly entry: Entry
+  readonly by: readonly HostId[]
+  readonly holders: readonly HostId[]
 }
 
 /** A part of the piece in which replicas differ. */
@@ -239,14 +246,31 @@ export class Leader {
     // Replicas that lost rows forget their floor, and so take the missing rows in the next round.
     const losers = disputed.flatMap(({ by, isHeld }) => (isHeld ? by : []))
     yield* this.ask((to) => (losers.includes(to) ? { kind: 'doubt' } : undefined))
+    const few = disputed.filter(({ isHeld }) => !isHeld)
+    const overwritten = yield* this.overwritten(few)
     // Rows that an old disk brought back are deleted again, by a tombstone with the stamp of the
     // row.
     yield* this.ask((to) => {
-      const entries = disputed.flatMap(({ entry: { key, value }, holders, isHeld }) =>
-        isHeld || !holders.includes(to) ? [] : [{ key, value: endOf(value) }],
+      const entries = few.flatMap(({ entry: { key, value }, holders }) =>
+        overwritten.has(key.join()) || !holders.includes(to) ? [] : [{ key, value: endOf(value) }],
       )
       return entries.length === 0 ? undefined : { kind: 'give', entries }
     })
+  }
+
+  /**
+   * The keys of rows of which a replica has a version that is too new for this round. It has shown nothing of the row, and
+   * may have been one of its holders. A later round gives that version to all.
+   */
+  private *overwritten(rows: readonly Disputed[]): Asking<ReadonlySet<string>> {
+    const said = yield* this.ask((to) => {
+      const unsure = rows.filter(({ by, holders }) => !by.includes(to) && !holders.includes(to))
+      const keys = unsure.map(({ entry }) => entry.key)
+      return keys.length === 0 ? undefined : { kind: 'fetch', keys }
+    })
+    const held = said.flatMap(([, answer]) => (answer.kind === 'rows' ? answer.entries : []))
+    const newer = held.filter(({ value }) => millisIn(value) > this.round.upTo)
+    return new Set(newer.map(({ key }) => key.join()))
   }
 
   /**

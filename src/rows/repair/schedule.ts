@@ -94,6 +94,11 @@ export class RepairSchedule {
     return this.turns.map(({ piece }) => piece)
   }
 
+  /** Whether there are pieces that were cut under another record than that of an epoch. */
+  isOutdatedAt(epoch: number): boolean {
+    return this.turns.length > 0 && this.epoch !== epoch
+  }
+
   /** The node acts on this record. @param size about how many pieces to make, see `piecesOf` */
   under(record: RingRecord, size: number, now: Millis): void {
     if (now < this.now) this.setBack(this.now - now)

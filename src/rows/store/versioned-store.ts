@@ -248,8 +248,14 @@ export class VersionedStore {
 
   /** Whether a lock guards any row, or did: then a damaged row may have been a guarded one. */
   async knowsGuards(): Promise<boolean> {
-    this.hasGuards ||= (await this.storage.get(GUARDS.key)) !== undefined
-    return this.hasGuards
+    try {
+      this.hasGuards ||= (await this.storage.get(GUARDS.key)) !== undefined
+      return this.hasGuards
+    } catch (error) {
+      // A note that is damaged was written, and is written anew with the next guarded row.
+      if (error instanceof DamagedRow) return true
+      throw error
+    }
   }
 
   /**
