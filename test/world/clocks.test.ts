@@ -212,3 +212,27 @@ test.each([2, 4])(
     expect(named(world, wrong)).toEqual([])
   },
 )
+
+test('a host whose agent begins again and again without its disk has one vote on the time (seed 1)', () => {
+  const { world, hosts } = formed(2, { seed: 1 })
+  const wrong = world.add('wrong')
+  wrong.clockOff = 3_600_000
+  for (let starts = 0; starts < 4; starts++) {
+    world.start(wrong, world.seedsOf(wrong))
+    world.run(500)
+    world.crash(wrong)
+    world.loseDisk(wrong)
+  }
+  for (const host of hosts) expect(viewOf(world, host).clocks).toMatchObject([{ name: 'wrong' }])
+})
+
+test('two of six whose clocks make the same step soon find that they have not slept (seed 2)', () => {
+  const { world, hosts } = formed(6, { seed: 2 }, 60_000)
+  const wrong = hosts.slice(4)
+  for (const host of wrong) world.setClock(host, 3_600_000)
+  world.run(20_000)
+  for (const host of wrong) {
+    const names = viewOf(world, host).clocks.map(({ name }) => name)
+    expect(names.sort()).toEqual(['n5', 'n6'])
+  }
+})

@@ -2,7 +2,7 @@
  * The wall clocks of all members. Each node sends its own with introductions and some pings, so any
  * node can name a wrong clock, and a node whose own clock is wrong uses the median of the others.
  */
-import type { Millis } from '../../base/machine.js'
+import type { Address, Millis } from '../../base/machine.js'
 import { UNSET_BEFORE, type WallTime } from './wall-time.js'
 import type { HostId, Identity } from '../identity.js'
 import type { Message } from '../wire/message.js'
@@ -45,15 +45,6 @@ interface Clock {
   differs: boolean
 }
 
-/**
- * The own clock was set by so much, and not yet compared with one that was heard since: either it was set wrong, or the
- * machine slept. A monotonic clock stands still then, and what others showed before seems to be just as wrong.
- */
-interface Doubt {
-  readonly step: Millis
-  readonly until: Millis
-}
-
 export class Clocks {
   private readonly wall: WallTime
   private readonly outbox: Pick<Outbox, 'event'>
@@ -67,7 +58,13 @@ export class Clocks {
   /** Until then a message may have waited for so long that the clock of its sender seems to be behind. */
   private staleUntil: Millis = -Infinity
   private ownDiffers = false
-  private doubt: Doubt | undefined
+  /** Until then every ping asks for the time. */
+  private asksUntil: Millis = -Infinity
+  /**
+   * The own clock was set by so much, and not yet compared with one that was heard since: either it was set wrong, or the
+   * machine slept. A monotonic clock stands still then, and what others showed before seems to be just as wrong.
+   */
+  private doubted: Millis | undefined
   /** No clock differs from the own one: one more that agrees changes nothing. */
   private allAgree = true
 
@@ -103,9 +100,12 @@ export class Clocks {
     return sequence % TOLD_EVERY === 0 || this.now < this.anewUntil
   }
 
-  /** Whether others are to be asked for the time: the own clock made a long step. */
+  /**
+   * Whether others are to be asked for the time: the own clock made a long step. One answer is not enough, for that clock
+   * may have been set just as wrong.
+   */
   get asks(): boolean {
-    return this.doubt !== undefined && this.now < this.doubt.until
+    return this.now < this.asksUntil
   }
 
   heard(
@@ -116,6 +116,7 @@ export class Clocks {
     const { now, clocks } = this
     if (identity.hostId === self.hostId || now < this.staleUntil) return
     const known = clocks.get(identity.hostId)
+    if (known?.identity.address !== identity.address) this.dropAt(identity.address)
     // A restart may have changed the clock.
     const before = known?.identity.tag === identity.tag ? known : undefined
     const last = clock - now
@@ -156,7 +157,10 @@ export class Clocks {
     const until = this.now + TOLD_ANEW
     if (Math.abs(step) >= STEP) this.anewUntil = until
     this.wall.set(wall, this.now)
-    if (Math.abs(step) > CLOCK_DIFFERS) this.doubt = this.isNearMost ? undefined : { step, until }
+    if (Math.abs(step) > CLOCK_DIFFERS) {
+      this.doubted = this.isNearMost ? undefined : step
+      this.asksUntil = this.doubted === undefined ? -Infinity : until
+    }
     this.compare(self)
   }
 
@@ -172,9 +176,9 @@ export class Clocks {
    * @param last its offset now
    */
   private decide(before: Clock, last: number): void {
-    if (this.doubt === undefined || this.isNear(before.last)) return
-    const { step } = this.doubt
-    this.doubt = undefined
+    const step = this.doubted
+    if (step === undefined || this.isNear(before.last)) return
+    this.doubted = undefined
     if (Math.abs(last - before.last - step) > CLOCK_DIFFERS) return
     for (const [hostId, clock] of this.clocks) {
       const { offset, last: latest, most } = clock
@@ -208,7 +212,7 @@ export class Clocks {
       if (this.now - at > FRESH) this.clocks.delete(hostId)
     this.correction = this.median()
     // Nobody is named for a clock before one was heard again.
-    if (this.asks) {
+    if (this.doubted !== undefined && this.asks) {
       this.allAgree = false
       return
     }
@@ -246,6 +250,12 @@ export class Clocks {
         ? { kind: 'clock.differs', member, ahead: Math.round(ahead) }
         : { kind: 'clock.agrees', member },
     )
+  }
+
+  /** An address has one vote, however many nodes begin there one after another, and whether or not they are taken in. */
+  private dropAt(address: Address): void {
+    for (const [hostId, { identity }] of this.clocks)
+      if (identity.address === address) this.clocks.delete(hostId)
   }
 
   /** Forgets the clocks from before the sample, but for the latest that differ. */
