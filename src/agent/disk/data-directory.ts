@@ -124,8 +124,12 @@ export async function openDataDirectory(
   }
 }
 
+/** A node mutes itself for the seat among the voters of the locks that its state shows. It may have lost a later one. */
+const MUTED =
+  'This node does not vote on changes of the ring any more. It may still vote on locks. `murmur doctor` says what to do.'
+
 function lossIn(directory: string, { muted }: RestoredRing): string {
-  const mute = muted ? ' This node does not vote any more: `murmur doctor` says what to do.' : ''
+  const mute = muted ? ` ${MUTED}` : ''
   return `The data directory ${directory} is damaged: ${STATE_LOST.what}.${mute} ${STATE_LOST.next}`
 }
 

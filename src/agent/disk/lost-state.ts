@@ -35,8 +35,8 @@ export function isLossNoted(directory: string): boolean {
 }
 
 /**
- * Stores that this node does not vote any more, and deletes the note. The only member of a ring goes on voting: it has
- * promised nothing to others, and nobody could take its place.
+ * Stores that this node does not vote on the ring any more, nor on locks in the seat that its record shows, and deletes the
+ * note. The only member of a ring goes on voting: it has promised nothing to others, and nobody could take its place.
  *
  * @param witness knows the other members also where the state has lost them
  * @returns the ring as the disk has it now

@@ -426,7 +426,7 @@ function voterMute(record: RingRecord, away: Away): Symptom[] {
       hostId,
       node,
       grave: true,
-      what: `${node} does not vote, and serves no rows: its disk is an old copy, or fails`,
+      what: `${node} does not vote on changes of the ring, and serves no rows: its disk is an old copy, or fails`,
       ...advise(...renewing(record, away, hostId)),
     }))
 }
