@@ -76,7 +76,9 @@ export async function agentProcess(
       void tellSystemd(agent, host.env, (level, text) => log.say(level, text))
     }
     if (configuration.new) void invite(agent, configuration, host, log)
-    if (inside !== undefined) await runProgram(inside, agent)
+    // The log is closed by the time that a program fails late.
+    const sayLate = (text: string): void => void host.stderr.write(`${text}\n`)
+    if (inside !== undefined) await runProgram(inside, agent, sayLate)
     await agent.ended
     return 0
   } catch (error) {

@@ -25,9 +25,16 @@ export async function loadProgram(path: string): Promise<AgentProgram> {
 
 /**
  * Runs the program once the agent is ready, until the program has done its work or the agent has ended. A
- * program that throws ends the agent too. @throws {OperatorError} program.failed
+ * program that throws ends the agent too.
+ *
+ * @param sayLate is told of a program that fails after its agent has ended
+ * @throws {OperatorError} program.failed
  */
-export async function runProgram(program: AgentProgram, agent: Agent): Promise<void> {
+export async function runProgram(
+  program: AgentProgram,
+  agent: Agent,
+  sayLate: (text: string) => void,
+): Promise<void> {
   const isReady = await agent.ready.then(
     () => true,
     () => false,
@@ -37,10 +44,14 @@ export async function runProgram(program: AgentProgram, agent: Agent): Promise<v
   const seen = { stopping: false }
   agent.on('agent.stopping', () => (seen.stopping = true))
   try {
-    await Promise.race([program(agent), agent.ended.catch(() => undefined)])
+    const work = Promise.resolve(program(agent))
+    await Promise.race([work, agent.ended.catch(() => undefined)])
+    work.catch((error: unknown) => {
+      if (!isOfAgent(error))
+        sayLate(`The program failed after its agent had ended: ${errorText(error)}.`)
+    })
   } catch (error) {
-    // What the program waited for rejects when the agent stops: `agent.ended` tells why it did.
-    if (seen.stopping && (error instanceof OperatorError || error instanceof AdvisedError)) return
+    if (seen.stopping && isOfAgent(error)) return
     await agent.stop('drain')
     const message = `The program inside the agent failed: ${errorText(error)}.`
     throw new OperatorError(
@@ -50,6 +61,11 @@ export async function runProgram(program: AgentProgram, agent: Agent): Promise<v
       error,
     )
   }
+}
+
+/** What a program waits for rejects so when the agent stops: `agent.ended` tells why it did. */
+function isOfAgent(error: unknown): boolean {
+  return error instanceof OperatorError || error instanceof AdvisedError
 }
 
 async function load(url: string): Promise<{ readonly default?: unknown }> {

@@ -191,6 +191,15 @@ test('a program that still waits to join has not failed when its agent is stoppe
   expect(exit).toBe(0)
 })
 
+test('a program that fails after its agent has ended is told of', async () => {
+  const program = join(base, 'saving.mjs')
+  const work = 'await agent.stop("now"); await new Promise(setImmediate); throw Error("not saved")'
+  await writeFile(program, `export default async (agent) => { ${work} }`)
+  const { host, code } = begin({ program })
+  expect(await code).toBe(0)
+  await until(() => host.err.includes('failed after its agent had ended: not saved.'))
+})
+
 test('a program that cannot be loaded starts nothing', async () => {
   const missing = begin({ program: join(base, 'none.mjs') })
   expect(await missing.code).toBe(1)
