@@ -394,3 +394,20 @@ test('a round deletes no row that one replica has lost while another one overwri
   for (const { storage } of replicas.values())
     expect(await storage.get(kept.key)).toEqual(halfDone.value)
 })
+
+test.each([
+  ['does not answer', 1, false],
+  ['needs two answers for its rows', 300_000, true],
+])('nor where the one that overwrites %s', async (_, size, isHeard) => {
+  const replicas = cluster()
+  const named = (name: string) => known(replicas.get(idOf(name)), 'a replica')
+  const kept = [1, 2].map((key) => row(key, 5, 'kept'))
+  for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
+  await runRound(replicas, WHOLE)
+  await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
+  for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
+  await runRound(replicas, WHOLE, {
+    answers: ({ to, request }) => isHeard || to !== idOf('n3') || request.kind !== 'fetch',
+  })
+  for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
+})

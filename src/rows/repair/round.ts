@@ -199,9 +199,7 @@ export class Leader {
    */
   private *bring(by: HostId, lacks: readonly Lack[]): Asking<readonly Lack[]> {
     const keys = lacks.map(({ key }) => key)
-    const said = yield* this.ask((to) => (to === by ? { kind: 'fetch', keys } : undefined))
-    const [, answer] = said[0] ?? []
-    const entries = answer?.kind === 'rows' ? answer.entries : []
+    const entries = yield* this.fetch(by, keys)
     const last = entries.at(-1)
     if (last === undefined) return []
     // Rows missing from the answer are tombstones dropped since, which all replicas have had.
@@ -248,6 +246,8 @@ export class Leader {
     yield* this.ask((to) => (losers.includes(to) ? { kind: 'doubt' } : undefined))
     const few = disputed.filter(({ isHeld }) => !isHeld)
     const overwritten = yield* this.overwritten(few)
+    // A replica that has not answered may have overwritten any of them.
+    if (!this.isWhole) return
     // Rows that an old disk brought back are deleted again, by a tombstone with the stamp of the
     // row.
     yield* this.ask((to) => {
@@ -263,14 +263,25 @@ export class Leader {
    * may have been one of its holders. A later round gives that version to all.
    */
   private *overwritten(rows: readonly Disputed[]): Asking<ReadonlySet<string>> {
-    const said = yield* this.ask((to) => {
-      const unsure = rows.filter(({ by, holders }) => !by.includes(to) && !holders.includes(to))
-      const keys = unsure.map(({ entry }) => entry.key)
-      return keys.length === 0 ? undefined : { kind: 'fetch', keys }
-    })
-    const held = said.flatMap(([, answer]) => (answer.kind === 'rows' ? answer.entries : []))
-    const newer = held.filter(({ value }) => millisIn(value) > this.round.upTo)
-    return new Set(newer.map(({ key }) => key.join()))
+    const newer = new Set<string>()
+    for (const hostId of this.there) {
+      const unsure = rows.filter(({ by, holders }) => ![...by, ...holders].includes(hostId))
+      for (let keys = unsure.map(({ entry }) => entry.key); keys.length > 0;) {
+        const entries = yield* this.fetch(hostId, keys)
+        for (const { key, value } of entries)
+          if (millisIn(value) > this.round.upTo) newer.add(key.join())
+        const last = entries.at(-1)
+        keys = last === undefined ? [] : keys.filter((key) => compareBytes(key, last.key) > 0)
+      }
+    }
+    return newer
+  }
+
+  /** The first rows that a replica has of these keys, as many as fit into an answer; none where it does not answer. */
+  private *fetch(from: HostId, keys: readonly Uint8Array[]): Asking<readonly Entry[]> {
+    const said = yield* this.ask((to) => (to === from ? { kind: 'fetch', keys } : undefined))
+    const [, answer] = said[0] ?? []
+    return answer?.kind === 'rows' ? answer.entries : []
   }
 
   /**
