@@ -20,3 +20,15 @@ test('wrong clocks are remembered for longer than right ones, and outvote nobody
   expect(named.length).toBeGreaterThanOrEqual(64)
   expect(named.length).toBeLessThan(100)
 })
+
+test('a machine that slept keeps its time though one other clock stood still with it', () => {
+  const clocks = clocksOf(new Outbox(), WALL)
+  const hear = (number: number, clock: number): void =>
+    clocks.heard(node(number), { clock, time: 0 }, node(0))
+  for (let number = 1; number <= 10; number++) hear(number, WALL)
+  clocks.set(WALL + HOUR, node(0))
+  hear(1, WALL + HOUR)
+  hear(2, WALL + HOUR)
+  hear(3, WALL)
+  expect(clocks.time).toBe(WALL + HOUR)
+})

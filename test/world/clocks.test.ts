@@ -236,3 +236,20 @@ test('two of six whose clocks make the same step soon find that they have not sl
     expect(names.sort()).toEqual(['n5', 'n6'])
   }
 })
+
+test.each([
+  { count: 12, stepped: 4, gap: 0, wait: 5000 },
+  { count: 20, stepped: 14, gap: 500, wait: 25_000 },
+])(
+  'all soon go by one time after $stepped of $count clocks made the same step (seed 3)',
+  ({ count, stepped, gap, wait }) => {
+    const { world, hosts } = formed(count, { seed: 3 })
+    for (const host of hosts.slice(0, stepped)) {
+      world.setClock(host, 3_600_000)
+      world.run(gap)
+    }
+    world.run(wait)
+    const times = hosts.map((host) => known(host.node, 'it runs').time(world.now))
+    expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
+  },
+)

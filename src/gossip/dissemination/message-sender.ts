@@ -109,10 +109,7 @@ export class MessageSender {
   }
 
   /** Sends one message. @returns its size in bytes */
-  send(body: MessageBody, given: Dispatch, parts: readonly Part[] = []): number {
-    // Whoever introduces itself says the time.
-    const asks = body.kind === 'ping' && this.clocks.asks
-    const dispatch = asks ? { ...given, whoAreYou: true } : given
+  send(body: MessageBody, dispatch: Dispatch, parts: readonly Part[] = []): number {
     const bytes = this.compose(body, dispatch, parts).take()
     this.outbox.send(dispatch.to, bytes, dispatch.via, dispatch.hold)
     return bytes.length
@@ -125,7 +122,9 @@ export class MessageSender {
 
   private compose(body: MessageBody, dispatch: Dispatch, parts: readonly Part[]): Writer {
     const out = dispatch.via === 'stream' ? frame.reset() : this.limited()
-    writeHead(out, this.head(dispatch.whoAreYou ?? false), body)
+    // Whoever introduces itself says the time.
+    const asksTime = body.kind === 'ping' && this.clocks.asks
+    writeHead(out, this.head(dispatch.whoAreYou === true || asksTime), body)
     if (dispatch.introduce === true) this.writeClusterName(out)
     if (this.tellsTime(body, dispatch)) this.writeClock(out, dispatch)
     for (const part of parts) {

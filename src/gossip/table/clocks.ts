@@ -40,9 +40,15 @@ interface Clock {
   readonly last: number
   /** The same of the time that this member takes from most clocks. */
   readonly most: number
+  /** What was added to these three since the member was heard, because this machine seemed to have slept. */
+  readonly presumed: Millis
   /** When the member was heard last. */
   readonly at: Millis
   differs: boolean
+}
+
+function isAlike(one: number, other: number): boolean {
+  return Math.abs(one - other) <= CLOCK_DIFFERS
 }
 
 export class Clocks {
@@ -65,6 +71,8 @@ export class Clocks {
    * machine slept. A monotonic clock stands still then, and what others showed before seems to be just as wrong.
    */
   private doubted: Millis | undefined
+  /** How many more of the clocks heard since then speak for a sleep than against it. */
+  private lead = 0
   /** No clock differs from the own one: one more that agrees changes nothing. */
   private allAgree = true
 
@@ -118,14 +126,15 @@ export class Clocks {
     const known = clocks.get(identity.hostId)
     if (known?.identity.address !== identity.address) this.dropAt(identity.address)
     // A restart may have changed the clock.
-    const before = known?.identity.tag === identity.tag ? known : undefined
+    const isSame = known?.identity.tag === identity.tag
     const last = clock - now
-    if (before !== undefined) this.decide(before, last)
+    if (isSame) this.decide(known, last)
+    const before = isSame ? clocks.get(identity.hostId) : undefined
     const offset = before === undefined ? last : Math.max(last, before.last)
     const most = time > 0 ? time - now : offset
     const differs = known?.differs ?? false
     clocks.delete(identity.hostId)
-    clocks.set(identity.hostId, { identity, offset, last, most, at: now, differs })
+    clocks.set(identity.hostId, { identity, offset, last, most, presumed: 0, at: now, differs })
     if (clocks.size > SAMPLE) this.dropEarlier()
     if (!this.allAgree || !this.isNear(offset) || !this.isNear(most)) this.compare(self)
   }
@@ -177,14 +186,30 @@ export class Clocks {
    */
   private decide(before: Clock, last: number): void {
     const step = this.doubted
-    if (step === undefined || this.isNear(before.last)) return
+    if (step === undefined) return this.recount(before, last)
+    if (this.isNear(before.last)) return
     this.doubted = undefined
-    if (Math.abs(last - before.last - step) > CLOCK_DIFFERS) return
-    for (const [hostId, clock] of this.clocks) {
-      const { offset, last: latest, most } = clock
-      const moved = { offset: offset + step, last: latest + step, most: most + step }
-      if (!this.isNear(latest)) this.clocks.set(hostId, { ...clock, ...moved })
+    if (!isAlike(last, before.last + step)) return
+    this.lead = 1
+    for (const clock of this.clocks.values()) if (!this.isNear(clock.last)) this.move(clock, step)
+  }
+
+  /** Takes the sleep back once as many clocks have not made the step as have: those were only set just as wrong. */
+  private recount(before: Clock, last: number): void {
+    if (before.presumed === 0) return
+    if (isAlike(last, before.last)) this.lead++
+    else if (isAlike(last, before.last - before.presumed)) {
+      this.lead--
+      this.move(before, -before.presumed)
     }
+    if (this.lead > 0) return
+    for (const clock of this.clocks.values()) this.move(clock, -clock.presumed)
+  }
+
+  private move(clock: Clock, by: Millis): void {
+    const { identity, offset, last, most, presumed } = clock
+    const moved = { offset: offset + by, last: last + by, most: most + by, presumed: presumed + by }
+    this.clocks.set(identity.hostId, { ...clock, ...moved })
   }
 
   /** The clocks that differ from most, this node's own included. */
