@@ -51,7 +51,7 @@ export function reportOf(
     file,
     release: head.release,
     node: head.name,
-    hostId: head.hostId,
+    hostId: node.self,
     segment: head.number,
     began: iso(head.now),
     at: iso(now),

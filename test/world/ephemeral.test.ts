@@ -1,9 +1,17 @@
 /** Members that keep nothing: they hand over before they end, and those that were killed leave no trace. */
+import { deflateSync } from 'node:zlib'
 import { describe, expect, test } from '@jest/globals'
+import { Recording } from '../../src/agent/recording/recording.js'
+import { HASH_BYTES, headBytes } from '../../src/agent/recording/segment.js'
+import { release } from '../../src/agent/system/release.js'
+import { known } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { Node } from '../../src/cluster/node.js'
+import { snapshotOf } from '../../src/cluster/node-snapshot.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../simulations/host.js'
+import { Replayer } from '../../simulations/replay/replayer.js'
+import { reportOf } from '../../simulations/replay/report.js'
 import { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import {
@@ -34,6 +42,19 @@ function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean
     members.length === hosts.length &&
     members.every((member) => hosts.some(({ hostId }) => hostId === member.hostId)) &&
     locks?.before.length === 0
+}
+
+/** Whose segment the replay says it is. @param hostId that the agent started with, which stands in every head */
+function replayedHostId(node: Node, hostId: string, now: Millis): string {
+  const hash = new Uint8Array(HASH_BYTES)
+  const head = { release: release(), hostId, name: 'n3', number: 2, steps: 0, wall: 0, now, hash }
+  const recording = Recording.open(
+    headBytes(head, deflateSync(snapshotOf(node))),
+    'n3.rec',
+    release(),
+  )
+  const replayer = new Replayer(recording)
+  return reportOf('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
 }
 
 /** As an agent does that is told to end. @returns how long it took until the ring went on without it */
@@ -118,6 +139,8 @@ test('one that stood still and was removed goes on as another member, and its lo
   const record = recordOf(nth(hosts, 0))
   expect(membersIn(record)).toEqual(['n1', 'n2', 'n3'])
   expect(record.members.map(({ hostId }) => hostId)).not.toContain(former)
+  const node = known(paused.node, 'it runs')
+  expect(replayedHostId(node, former, world.now)).toBe(node.self)
 })
 
 describe.each(seeds(1, 3))('most members are killed at once (seed %i)', (seed) => {

@@ -78,11 +78,10 @@ export class Recording {
 function bodyOffset(bytes: Uint8Array, name: string, release: string): number {
   if (bytes.length === 0) throw refusal('recording.empty', `${name} is empty`)
   const magic = Buffer.from(MAGIC)
-  if (!magic.equals(bytes.subarray(0, magic.length))) {
-    if (magic.subarray(0, bytes.length).equals(bytes))
-      throw refusal('recording.cut', `${name} ends before its first step`)
+  if (magic.subarray(0, bytes.length).equals(bytes))
+    throw refusal('recording.cut', `${name} ends before its first step`)
+  if (!magic.equals(bytes.subarray(0, magic.length)))
     throw refusal('recording.foreign', `${name} is no recording of an agent`)
-  }
   const from = new Reader(bytes.subarray(magic.length))
   const format = from.varint()
   if (format !== FORMAT) throw otherVersion(name, `a program that writes format ${format}`, release)

@@ -215,6 +215,7 @@ describe('a file that cannot be replayed', () => {
     expect(refused(new Uint8Array(0))).toBe('n1.rec is empty.')
     expect(refused(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is no recording of an agent.')
     expect(refused(bytes.subarray(0, 10))).toBe('n1.rec ends before its first step.')
+    expect(refused(bytes.subarray(0, 17))).toBe('n1.rec ends before its first step.')
     expect(refused(bytes.subarray(0, 300))).toBe('n1.rec ends before its first step.')
     expect(refused(changed(300))).toBe('n1.rec is damaged in its first part, the snapshot.')
     expect(refused(bytes, '9.9.9')).toContain(`was recorded by ${release()}, this is 9.9.9`)
