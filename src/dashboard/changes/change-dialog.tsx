@@ -1,5 +1,5 @@
 /** The dialog for one change: it shows what would come of the change, and then asks for it. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
 import type { PreviewAnswer } from '../../client/change-answers.js'
 import { MEANT_CLUSTER, MEANT_HOST } from '../../client/meant.js'
@@ -69,7 +69,8 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
   useEffect(() => place.current?.showModal(), [])
   // A change with fields is previewed when its user says so, not at each letter that is typed.
   const isPreviewedAtOnce = draft.previewed && draft.fields === undefined
-  useEffect(() => {
+  // Before the next key, which on a busy page comes before the next frame: Enter must not find the former preview.
+  useLayoutEffect(() => {
     turn.current++
     setStage({ kind: 'open' })
     if (isPreviewedAtOnce) void send(true)

@@ -257,6 +257,15 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     // The preview is there before the second click.
     await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
     await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()
+    // On a busy page a letter and Enter come without a frame between them.
+    await page.evaluate(`(async () => {
+      const field = document.querySelector('dialog [name=name]')
+      field.value = 'unseen'
+      field.dispatchEvent(new Event('input'))
+      for (let i = 0; i < 20; i++) await null
+      field.form.requestSubmit()
+    })()`)
+    await dialog.getByRole('status').getByText('unseen').waitFor()
     await press('Cancel')
     expect(sent.length).toBeGreaterThan(0)
     expect(sent.filter((body) => !body.includes('"dry":true'))).toEqual([])
