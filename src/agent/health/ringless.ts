@@ -39,23 +39,32 @@ export function ringlessAdvice({ hasRing, view, outside, expect, say }: Surround
 
 export function ringlessText(
   expect: number,
-  { members, seeds }: Seen,
+  seen: Seen,
   outside?: Pick<Finding, 'what' | 'next'>,
 ): string {
+  const { what, next } = outside ?? awaited(expect, seen)
+  return `This agent belongs to no ring yet, so it has no locks, no shared keys and no keyspaces: ${what}. ${next}`
+}
+
+/** Like the doctor, it advises no founding before the seeds are right: the ring that is meant may be behind them. */
+function awaited(expect: number, { members, seeds }: Seen): Pick<Finding, 'what' | 'next'> {
+  const foreign = seeds.find(({ state }) => state === 'foreign')
+  if (foreign !== undefined)
+    return {
+      what: `the seed ${foreign.address} belongs to another cluster`,
+      next: 'Give this agent seeds of its own cluster, or start it with the --cluster of the seed and an empty --data-dir.',
+    }
   const others = members.filter(isPeer).length
   const silent = seeds.find(({ state }) => state === 'trying')
-  const [waits, next] =
-    outside !== undefined
-      ? [outside.what, outside.next]
-      : others === 0 && silent !== undefined
-        ? [`${silent.address} ${seedTrouble(silent).does}`, seedTrouble(silent).how]
-        : expect > 1
-          ? [
-              `${expect} nodes are expected to found it, and ${others + 1} of them are here`,
-              'Start the others, all with the same --expect.',
-            ]
-          : ['none was founded so far', FIRST]
-  return `This agent belongs to no ring yet, so it has no locks, no shared keys and no keyspaces: ${waits}. ${next}`
+  if (silent !== undefined && (others === 0 || expect <= 1)) {
+    const { does, how } = seedTrouble(silent)
+    return { what: `${silent.address} ${does}`, next: how }
+  }
+  if (expect <= 1) return { what: 'none was founded so far', next: FIRST }
+  return {
+    what: `${expect} nodes are expected to found it, and ${others + 1} of them are here`,
+    next: 'Start the others, all with the same --expect.',
+  }
 }
 
 /** The next step where no node was told to found a ring. An agent cannot tell who has installed it. */

@@ -387,6 +387,10 @@ test('who wants a lock without a ring is told once what is missing', () => {
   expect(ringlessText(0, { members: [], seeds: [] })).toMatch(
     /none was founded so far\. With the Helm chart .*, wait: .*`murmur cluster found` once/,
   )
+  const seeds = [{ address: 'b:1', state: 'foreign', tries: 1 }] as const
+  expect(ringlessText(0, { members: [], seeds })).toMatch(
+    /: the seed b:1 belongs to another cluster\. Give this agent seeds of its own cluster/,
+  )
   const outside = { what: 'n1 has a ring, and this agent cannot join it', next: 'Start n2 again.' }
   expect(ringlessText(0, { members: [], seeds: [] }, outside)).toMatch(
     /no ring yet.*: n1 has a ring, and this agent cannot join it\. Start n2 again\.$/,
