@@ -116,11 +116,14 @@ function openFile(path: string): number | undefined {
   try {
     return openSync(path, WITHOUT_WAITING | constants.O_CREAT)
   } catch (error) {
-    if (errorCodes(error).includes('ENXIO') && statSync(path).isFIFO()) return undefined
+    const found = errorCodes(error).includes('ENXIO') ? statSync(path) : undefined
+    if (found?.isFIFO() === true) return undefined
     throw new OperatorError(
       'log.unwritable',
       `The log ${path} cannot be written: ${errorText(error)}.`,
-      'Create its folder, and let the user of the agent write there; or give another FILE with --log-file.',
+      found?.isSocket() === true
+        ? 'It is a socket: give another FILE with --log-file, or none for the log to go to standard output and standard error.'
+        : 'Create its folder, and let the user of the agent write there; or give another FILE with --log-file.',
       error,
     )
   }

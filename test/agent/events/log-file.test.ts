@@ -15,6 +15,8 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -167,6 +169,15 @@ test('a pipe that nobody empties, as /dev/stdout may be, holds nobody up', () =>
   expect(outlet.give(line)).toBeGreaterThan(0)
   expect(outlet.give(line)).toBe(0)
   closeSync(reader)
+})
+
+test('a socket, as /dev/stdout is under systemd, is refused with advice that fits', async () => {
+  const server = createServer().listen(path)
+  await once(server, 'listening')
+  expect(() => fileOutlet({ path, size: 0, days: 0, keep: 1 })).toThrow(
+    expect.objectContaining({ next: expect.stringContaining('It is a socket') }),
+  )
+  await once(server.close(), 'close')
 })
 
 test('a pipe whose reader is not there yet holds up no start, and gets its lines later', () => {
