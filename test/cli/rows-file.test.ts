@@ -288,6 +288,22 @@ describe('what the file does not tell is said, with the flag that decides it', (
     expect(rows.map(([key]) => key)).toEqual(['Alice', 'Bob', 'Smith', 'Zoe'])
   })
 
+  test.each<[string, FileOptions]>([
+    ['name\napple,1\npear,2\n', {}],
+    ['name,\napple,1\npear,2\n', {}],
+    ['name\napple,1\npear,2\n', { columns: '1,2' }],
+  ])('a row that is taken for the header of %j, with %j', async (content, how) => {
+    const { notices } = await read('open.csv', content, { header: true, ...how })
+    expect(notices).toEqual([expect.stringMatching(/line 2.* the row above.*--columns NAME,2/)])
+    const advised = await read('open.csv', content, { header: true, columns: 'name,2' })
+    expect([advised.rows.join(' '), advised.notices]).toEqual(['apple,1 pear,2', []])
+  })
+
+  test('but not the line that names the delimiter', async () => {
+    const { notices } = await read('open.csv', 'sep=;\nname;price\napple;1\n', { header: true })
+    expect(notices).toEqual([])
+  })
+
   test('empty columns of a pipe, of which the end is not known', async () => {
     const { rows, notices } = await read('-', 'apple,1,,\npear,2,,\n')
     expect([rows[0], notices]).toEqual([['apple', '1,,'], [expect.stringContaining('--columns')]])

@@ -13,6 +13,8 @@ export interface Format {
   readonly hasEscapes: boolean
   /** The number of the last line that is skipped: the header, or what stands above it; 0 for none. */
   readonly above: number
+  /** Rows above the header that are passed over by a guess, as its title. */
+  readonly titles: number
   /** Whether the user has said where the rows begin. */
   readonly isHeaderKnown: boolean
   /** Counted from 0; undefined where the first cell is the key and the rest of the line the value. */
@@ -50,8 +52,9 @@ export function formatOf(name: string, lines: readonly Line[], options: FileOpti
   const titled =
     rows.find(({ names }) => options.header === true && names.slice(1).some(Boolean)) ?? rows[0]
   const first = options.header === true ? (titled?.number ?? above) : above
+  const titles = rows.filter(({ number }) => number < first).length
   if (options.columns === undefined)
-    return { delimiter, hasEscapes, above: first, isHeaderKnown, columns: undefined }
+    return { delimiter, hasEscapes, above: first, titles, isHeaderKnown, columns: undefined }
   if (delimiter === undefined)
     throw wrongUse('--columns chooses from a table, and with --delimiter none there is none.')
   const asked = options.columns.split(',').map((each) => each.trim())
@@ -62,12 +65,20 @@ export function formatOf(name: string, lines: readonly Line[], options: FileOpti
   const header =
     rows.find(({ names }) => named.length > 0 && named.every((each) => names.includes(each))) ??
     titled
-  const [key = 0, value] = asked.map((each) => (header ? columnOf(each, header.names, name) : 0))
+  // A header that was found by a name need not name all columns.
+  const width = (named.length > 0 ? rows : [header]).reduce(
+    (most, row) => Math.max(most, row?.names.length ?? 0),
+    0,
+  )
+  const [key = 0, value] = asked.map((each) =>
+    header ? columnOf(each, header.names, width, name) : 0,
+  )
   const begins = named.length > 0 ? (header?.number ?? above) : first
   return {
     delimiter,
     hasEscapes,
     above: begins,
+    titles: named.length > 0 ? 0 : titles,
     isHeaderKnown: isHeaderKnown || named.length > 0,
     columns: [key, value],
   }
@@ -153,9 +164,9 @@ function isDecimalBehind(lines: readonly Line[], delimiter: string): boolean {
 }
 
 /** The index of a column, from 0. @param asked its number from 1, or its name */
-function columnOf(asked: string, names: readonly string[], file: string): number {
+function columnOf(asked: string, names: readonly string[], width: number, file: string): number {
   const number = /^\d+$/.test(asked) ? Number(asked) : 0
-  if (number > 0 && number <= names.length) return number - 1
+  if (number > 0 && number <= width) return number - 1
   const at = names.indexOf(asked)
   if (at >= 0 && asked !== '') return at
   const near = nearest(asked, names)

@@ -4,7 +4,7 @@
  */
 import { beginningOf, shown } from '../../base/shown.js'
 import { cellsOf, escapesIn } from './cells.js'
-import { isBlank, recordsIn, rivalsOf, type Format } from './format.js'
+import { isBlank, rivalsOf, type Format } from './format.js'
 import type { Line } from './lines.js'
 import type { FileOptions } from './options.js'
 
@@ -83,7 +83,7 @@ export class Survey {
 
   /** What had to be guessed: how the file is taken, and the flag that says otherwise. */
   notices(sample: readonly Line[], format: Format, options: FileOptions): readonly string[] {
-    const { delimiter, columns, isHeaderKnown, above } = format
+    const { delimiter, columns, isHeaderKnown, above, titles } = format
     const lines = sample.filter(({ number }) => number > above)
     const [rival] = options.delimiter === undefined ? rivalsOf(delimiter, lines) : []
     const notices: string[] = []
@@ -109,11 +109,11 @@ export class Survey {
         `its line ${this.alone.number}, ${quoted([this.alone.text])}, has no second column, and is taken as a key ` +
           'without a value; --columns with the names of two columns begins below their header.',
       )
-    const titles = recordsIn(sample, format).filter(({ number }) => number < above).length
-    if (titles > 1 && columns === undefined)
+    const passed = titles === 1 ? 'the row above it is' : `the ${titles} rows above it are`
+    if (titles > 0)
       notices.push(
-        `its line ${above} is taken as the header, and the ${titles} rows above it are passed over; ` +
-          '--columns with the name of a column begins below that name.',
+        `its line ${above} is taken as the header, and ${passed} passed over; ` +
+          '--columns with the name of a column begins below that name, such as --columns NAME,2.',
       )
     if (this.lacksKey) notices.push('it has rows whose key is empty: they are passed over.')
     return notices
