@@ -417,7 +417,7 @@ test('the last words of an agent are those since its last start', async () => {
 
 test('flags of the last start that are not given again are named', () => {
   const former = ['--expect', '3', '--kv', '--profile', 'calm']
-  expect(droppedText(former, ['--profile=wan'])).toMatch(/ had --kv\.\n$/)
+  expect(droppedText(former, ['--profile=wan'])).toMatch(/ had --kv\. .*up -- FLAGS/)
   expect(droppedText(former, former.slice(2))).toBe('')
 })
 

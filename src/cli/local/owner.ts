@@ -10,8 +10,9 @@ import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
 import { waitsOf } from '../layout/names.js'
 import { apiFlag, apiOf, runningAgents } from './cluster.js'
+import { dirFlag } from './own-name.js'
 import { isRunning, lastWords } from './process.js'
-import type { LocalAgent } from './state.js'
+import { statePath, type LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
 
 const POLL_MS = 100
@@ -40,8 +41,7 @@ export async function untilOwner(
   )
   try {
     while (!stop.aborted) {
-      if (refused !== undefined)
-        throw new CommandFailure(`${agent.name} is refused: ${typedHere(refused, apiOf(dir))}`)
+      if (refused !== undefined) throw notJoined(dir, agent, refused)
       const asked = runningAgents(dir).find(({ name }) => name !== agent.name) ?? agent
       const status = await statusFrom(asked)
       if (status?.epoch === null) return
@@ -49,7 +49,8 @@ export async function untilOwner(
       const owned = status && ownedLine(status, agent.name)
       const cluster = await ask(apiUrl(asked.api), 'GET /v1/cluster', {}).catch(() => undefined)
       const epoch = cluster?.epoch ?? last
-      if (cluster !== undefined && epoch > last) say(`Epoch ${epoch}: ${cluster.why.join('; ')}.`)
+      if (cluster !== undefined && epoch > last)
+        say(`Epoch ${epoch}: ${shown(cluster.why.join('; '))}.`)
       last = epoch
       if (owned !== undefined) {
         say(owned)
@@ -93,6 +94,14 @@ function ownedLine({ epoch, nodes }: ClusterStatus, name: string): string | unde
   if (epoch === null || node === undefined || node.tokens === 0) return undefined
   const share = `${((node.owns ?? 0) * 100).toFixed(1)}%`
   return `${name} owns ${share} of the ring with ${node.tokens} tokens, at epoch ${epoch}.`
+}
+
+/** The reason may advise other flags, which no command of a local cluster gives to an agent that is there. */
+function notJoined(dir: string, { name }: LocalAgent, why: string): CommandFailure {
+  return new CommandFailure(
+    `${name} is refused: ${typedHere(why, apiOf(dir))} Its flags are in ${statePath(dir)}: ` +
+      `after a change there, \`murmur local restart ${name}${dirFlag(dir)}\` starts it with them.`,
+  )
 }
 
 function ended(dir: string, { name }: LocalAgent): CommandFailure {

@@ -10,7 +10,8 @@ import { errorCodes, errorText } from '../../base/thrown.js'
 import { CommandFailure } from '../failure.js'
 
 const FORMAT = 1
-const FILE = 'cluster.json'
+
+export const statePath = (dir: string): string => join(dir, 'cluster.json')
 
 const port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))
 const local = v.object({
@@ -35,7 +36,7 @@ export type LocalState = v.InferOutput<typeof stateSchema>
 
 /** The state; undefined where there is no local cluster. @throws {CommandFailure} when it cannot be read */
 export function readState(dir: string): LocalState | undefined {
-  const path = join(dir, FILE)
+  const path = statePath(dir)
   let text: string
   try {
     text = readFileSync(path, 'utf8')
@@ -56,7 +57,7 @@ export function readState(dir: string): LocalState | undefined {
 
 /** Replaces the file at once, so that another command reads the old state or the new one, never half of it. */
 export function writeState(dir: string, state: LocalState): void {
-  const path = join(dir, FILE)
+  const path = statePath(dir)
   const draft = `${path}.${process.pid}`
   try {
     mkdirSync(dir, { recursive: true })

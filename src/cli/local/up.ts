@@ -234,7 +234,8 @@ export function droppedText(former: readonly string[], given: readonly string[])
     .map((name) => (name === '--keyring' ? '--secure or --keyring' : name))
   return dropped.length === 0
     ? ''
-    : `Flags are not kept from the last start, which had ${dropped.join(', ')}.\n`
+    : `Flags are not kept from the last start, which had ${dropped.join(', ')}. ` +
+        'Those of agents stand behind two dashes: `local up -- FLAGS`.\n'
 }
 
 function startingText({ length }: readonly LocalAgent[]): string {
