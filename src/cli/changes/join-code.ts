@@ -34,6 +34,10 @@ data directories. Give the file to all agents, and take the steps that \`murmur 
 
 /** Prints a join code, or with --exchange gives the cluster a new key. */
 export async function showCode(options: CodeOptions, context: CommandContext): Promise<void> {
+  if (options.cluster !== undefined && options.first === undefined)
+    context.err.write(
+      '--cluster does nothing without --first: --api names the agent that is asked.\n',
+    )
   const { code, ownKeys, flags } =
     options.first === undefined
       ? await codeOfCluster(options, context)
