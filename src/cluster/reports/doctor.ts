@@ -476,8 +476,13 @@ function locksFrozen(record: RingRecord, away: Away, view: GossipView): Finding[
 
 // ---- Clocks ----
 
-function clockWrong({ clocks }: Pick<GossipView, 'clocks'>): Finding[] {
-  return clocks.map((clock) => (clock.refused ? clockRefused(clock) : clockDiffers(clock)))
+function clockWrong({ clocks, members, self }: GossipView): Finding[] {
+  const heard = members.filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
+  return clocks.map((clock) => {
+    if (clock.refused) return clockRefused(clock)
+    const isPair = heard.length <= 2 && clock.hostId !== self
+    return isPair ? clocksDiffer(clock) : clockDiffers(clock)
+  })
 }
 
 function clockRefused({ name, ahead }: ClockView): Finding {
@@ -498,6 +503,19 @@ function clockDiffers({ name, ahead }: ClockView): Finding {
     grave: Math.abs(ahead) > HOUR,
     what: `the clock of ${name} is ${spanOf(ahead)} ${where} the others`,
     ...advise('Correct it, and check NTP. No restart is needed.'),
+  }
+}
+
+/** An agent that hears only one other cannot tell which of the two clocks is wrong. */
+function clocksDiffer(clock: ClockView): Finding {
+  const { name, ahead } = clock
+  const where = ahead > 0 ? 'ahead of' : 'behind'
+  return {
+    ...clockDiffers(clock),
+    what: `the clock of ${name} is ${spanOf(ahead)} ${where} that of this agent`,
+    ...advise(
+      'Look at the clocks of both hosts: either may be wrong. Correct that one, and check NTP. No restart is needed.',
+    ),
   }
 }
 
