@@ -6,6 +6,7 @@ import { HASH_BYTES, headBytes } from '../../src/agent/recording/segment.js'
 import { release } from '../../src/agent/system/release.js'
 import { known } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
+import { ENDING } from '../../src/cluster/locks/times.js'
 import { Node } from '../../src/cluster/node.js'
 import { snapshotOf } from '../../src/cluster/node-snapshot.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
@@ -141,6 +142,30 @@ test('one that stood still and was removed goes on as another member, and its lo
   expect(record.members.map(({ hostId }) => hostId)).not.toContain(former)
   const node = known(paused.node, 'it runs')
   expect(replayedHostId(node, former, world.now)).toBe(node.self)
+})
+
+test.each([
+  ['runs', 0, true],
+  ['stood still', 60_000, false],
+])('a holder that %s and begins anew knows whether it has time to stop', (_, stall, hasTime) => {
+  const { world, hosts } = founded(3, { seed: 1, make })
+  const holder = nth(hosts, 0)
+  world.run(12_000)
+  world.tell(holder, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'held', note: '' }] })
+  world.run(1000)
+  const lost: { why: string; hasTime: boolean }[] = []
+  const { onTold } = world
+  world.onTold = (told) => {
+    onTold(told)
+    if (told.event.kind !== 'lock.lost') return
+    const until = known(holder.node, 'it runs').locksHeldUntil
+    lost.push({ why: told.event.why, hasTime: until + ENDING > holder.clock.at(world.now * 1000) })
+  }
+  if (stall > 0) world.stall(holder, stall)
+  else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
+  world.run(stall + 5000)
+  expect(lost).toMatchObject([{ hasTime }])
+  expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
 })
 
 describe.each(seeds(1, 3))('most members are killed at once (seed %i)', (seed) => {
