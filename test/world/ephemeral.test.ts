@@ -293,6 +293,25 @@ describe('beside two members with a disk', () => {
   })
 })
 
+test('copies that have waited for a frozen ring found another once its member with a disk starts anew', () => {
+  const first: typeof make = (options, now, host) =>
+    new Node({ ...options, ephemeral: host.name !== 'n1', lockTtl: 5000 }, now)
+  // With this seed the new host id of n1 is not among the first three, so the copies have to ask.
+  const { world, hosts } = founded(3, { seed: 4, make: first })
+  const kept = nth(hosts, 0)
+  for (const host of hosts.slice(1)) world.crash(host)
+  const copies = ['n4', 'n5', 'n6', 'n7'].map((name) => joiner(world, name))
+  world.run(30_000)
+  expect(recordOf(kept).epoch).toBe(1)
+  world.crash(kept)
+  world.loseDisk(kept)
+  world.start(
+    kept,
+    copies.map(({ address }) => address),
+  )
+  settle(world, [kept, ...copies], isWhole([kept, ...copies]), 60_000)
+})
+
 test('a copy that comes back without its disk takes its own place', () => {
   const { world, hosts } = founded(3, { seed: 5 })
   const lost = nth(hosts, 2)

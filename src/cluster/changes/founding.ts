@@ -213,7 +213,8 @@ export class Founding {
    * would otherwise found a second ring beside one that has lost its majority, and grant locks there.
    */
   private isBesideRing(): boolean {
-    return this.hasMetRing || this.holdersHere().length > 0
+    // Several founders do not go by memory: they have to go on once the members with a disk were started anew.
+    return (this.hasMetRing && this.expect === 1) || this.holdersHere().length > 0
   }
 
   private holdersHere(): HostId[] {
