@@ -162,7 +162,7 @@ function swarmCommand(simulate: Command, context: CommandContext): void {
       ).conflicts('ring'),
     )
     .option('--workers <N>', 'threads; as many as there are processors', numberFrom(1, 256))
-    .option('--json', 'as JSON; the shape is in docs/swarm.md and stable')
+    .option('--json', 'as JSON; the shape is in docs/simulations.md and stable')
     .addHelpText('after', NOTES)
   addShow(swarm).action(async (options: SwarmOptions) => {
     const { runSwarm } = await import('./swarm/swarm.js')

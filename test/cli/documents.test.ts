@@ -95,8 +95,8 @@ test('every command of docs/coming-from.md is a command here, or is answered wit
     }
 })
 
-describe('docs/protocol.md', () => {
-  const page = read('docs/protocol.md')
+describe('src/README.md', () => {
+  const page = read('src/README.md')
 
   test('names files that are there, and functions that are in them', () => {
     expect(strangeIn(page)).toEqual([])
