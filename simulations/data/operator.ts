@@ -9,7 +9,7 @@ import { newcomersOf } from '../../src/cluster/plan/stages.js'
 import { footprintOf } from '../../src/cluster/plan/footprint.js'
 import { replicationsOf, ringOf } from '../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { GIVING_UP_LEVEL } from '../../src/cluster/record/features.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
 import { majority, memberOf, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
 import { Placement, placeOf } from '../../src/ring/placement.js'
 import type { VirtualHost } from '../host.js'
@@ -60,7 +60,7 @@ function groupsOf(record: RingRecord, stays: Stays): (readonly HostId[])[] {
   // A movement to a newcomer that is gone is turned back, if all agents are new enough for that.
   const isNeeded = (hostId: HostId): boolean =>
     stays(hostId) ||
-    record.features < GIVING_UP_LEVEL ||
+    !hasFeature(record.features, 'removalDuringMovement') ||
     memberOf(record, hostId)?.state !== 'joining'
   const hasSome = ({ length }: readonly HostId[]): boolean => length > 0
   const groups: (readonly HostId[])[] = [votersOf(record).map(({ hostId }) => hostId)]

@@ -7,7 +7,7 @@ import { DEFAULT_TOKENS } from '../ring/allocate.js'
 import type { AdvisedStep } from '../base/advice.js'
 import { natural } from '../base/natural.js'
 import { USUAL_PLACE, type HostId } from '../gossip/identity.js'
-import { GIVING_UP_LEVEL } from './record/features.js'
+import { hasFeature } from './record/features.js'
 import { type Banned, type RecordMember, type RingRecord, tokensOfWeight } from './record/record.js'
 
 /**
@@ -108,7 +108,7 @@ function backToJoining(record: RingRecord, member: RecordMember): AdvisedStep[] 
   const { hostId } = member
   const move = record.moves.find(({ nodes, by }) => by === hostId || nodes.includes(hostId))
   const start: AdvisedStep = { do: 'start', nodes: [calledIn(record, member)] }
-  if (move?.stage === 'back' && record.features >= GIVING_UP_LEVEL) {
+  if (move?.stage === 'back' && hasFeature(record.features, 'removalDuringMovement')) {
     const argv = ['murmur', 'remove', calledIn(record, member), '--accept-data-loss']
     return [start, { do: 'run', argv, when: 'gone' }]
   }

@@ -7,7 +7,7 @@ import type { HostId } from '../gossip/identity.js'
 import type { Node } from '../cluster/node.js'
 import type { EncodedRecord } from '../cluster/record/record-bytes.js'
 import { keyspaceLabelled, memberOf, nameIn, type RingRecord } from '../cluster/record/record.js'
-import { CURRENT_LEVEL } from '../cluster/record/features.js'
+import { hasFeature } from '../cluster/record/features.js'
 import type { RingReader } from './requests/coordinator.js'
 import { rule } from './requests/fence.js'
 import type { RingAccess } from './requests/replica.js'
@@ -99,7 +99,7 @@ export class NodeSight implements RingAccess, RingReader {
 
   /** Whether a member may lack writes: it was down or has started, and has not caught up since. */
   isBehind(hostId: HostId): boolean {
-    const isSaid = (this.record?.features ?? 0) >= CURRENT_LEVEL
+    const isSaid = hasFeature(this.record?.features ?? 0, 'replicaFreshness')
     return isSaid && this.node.isCurrent?.(hostId) === false
   }
 

@@ -9,7 +9,7 @@ import type { RingRecord } from '../../src/cluster/record/record.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { FINDINGS_FACT, findingsFactBytes } from '../../src/cluster/reports/findings-fact.js'
-import { STEPS_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { MISSED_FACT, missedFactBytes } from '../../src/cluster/reports/missed-fact.js'
 import { ENCRYPTION_FACT } from '../../src/cluster/reports/encryption-fact.js'
 import type { Finding, FindingCode } from '../../src/cluster/reports/finding.js'
@@ -330,7 +330,7 @@ function heir(): Scene {
   const publish = (value: Uint8Array | null): void =>
     world.tell(fresh, { kind: 'publish', key: FINDINGS_FACT, value })
   const findings = {
-    tell: (finding: Finding) => publish(findingsFactBytes([finding], STEPS_LEVEL)),
+    tell: (finding: Finding) => publish(findingsFactBytes([finding], FEATURE_LEVELS.findingSteps)),
     over: () => publish(null),
   }
   world.onTold = (told) => {
@@ -490,7 +490,7 @@ function resting(): Scene {
   const { world, hosts } = cluster(3)
   for (const host of hosts) {
     const told = [restingFinding(60_000, 1_700_000_000_000 + world.now)]
-    const value = findingsFactBytes(told, STEPS_LEVEL)
+    const value = findingsFactBytes(told, FEATURE_LEVELS.findingSteps)
     world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value })
   }
   world.run(3000)

@@ -10,7 +10,7 @@ import { openApi } from '../../src/agent/api/server.js'
 import { known } from '../../src/base/assert.js'
 import { run } from '../../src/cli/run.js'
 import { Node } from '../../src/cluster/node.js'
-import { FEATURES, REFILL_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS, FEATURES } from '../../src/cluster/record/features.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { FINDINGS, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { simple } from '../../src/ring/replication.js'
@@ -402,7 +402,7 @@ test.each(REFUSED)('%s is refused with a step that is taken', async (typed, stat
 })
 
 test('what alter leaves undone below a feature level is said with it, and done by the steps that it names', async () => {
-  const scene = exchanged(REFILL_LEVEL - 1)
+  const scene = exchanged(FEATURE_LEVELS.refillOnStrategyChange - 1)
   const { world, hosts } = scene
   intend(world, nth(hosts, 0), { kind: 'create', name: 'shop', replication: simple(3) })
   settle(world, hosts, ({ keyspaces }) => keyspaces.length === 1)

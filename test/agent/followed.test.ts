@@ -29,7 +29,7 @@ import { USUAL_CLUSTER } from '../../src/gossip/identity.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { Node } from '../../src/cluster/node.js'
 import { muteIn } from '../../src/cluster/reports/lacking.js'
-import { UNSEATING_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
 import { findingsTold } from '../../src/cluster/reports/findings-fact.js'
 import { until } from '../until.js'
@@ -175,7 +175,10 @@ async function earlier(): Promise<readonly [Agent, Agent]> {
   agents.length = 0
   for (const { name } of former) {
     const stopped = await openStopped(join(base, name))
-    const older = encodeRecord({ ...stopped.record.record, features: UNSEATING_LEVEL - 1 })
+    const older = encodeRecord({
+      ...stopped.record.record,
+      features: FEATURE_LEVELS.staleLockVoterReplacement - 1,
+    })
     await stopped.replace(known(older, 'a record that fits'))
     await stopped.close()
   }

@@ -4,7 +4,7 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import { intentOf, type Intent, type Newcomer, type RingChange } from '../../src/cluster/intent.js'
 import type { Inputs } from '../../src/cluster/plan/plan.js'
 import type { ChainBody, ChainMessage } from '../../src/cluster/changes/message.js'
-import { LOCKS_LEVEL } from '../../src/cluster/record/features.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
 import {
   type Banned,
   type RecordKeyspace,
@@ -121,7 +121,7 @@ export const record: fc.Arbitrary<RingRecord> = fc
     why: fc.array(fc.string({ maxLength: 20 }), { maxLength: 3 }),
   })
   .map((made) => (made.epoch === 1 ? { ...made, parent: '', clusterId: '' } : made))
-  .map((made) => (made.features < LOCKS_LEVEL ? { ...made, locks: null } : made))
+  .map((made) => (hasFeature(made.features, 'locks') ? made : { ...made, locks: null }))
 
 const newcomer: fc.Arbitrary<Newcomer> = fc.record({
   hostId,

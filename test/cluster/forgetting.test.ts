@@ -17,7 +17,7 @@ import {
   Requests,
 } from '../../src/cluster/changes/requests.js'
 import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
-import { SPARING_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { SETTLED_MAX, type RingRecord } from '../../src/cluster/record/record.js'
 import { RingOutbox, type RingTask } from '../../src/cluster/ring-outbox.js'
@@ -66,7 +66,7 @@ function busy(parent: EncodedRecord, changes: number): EncodedRecord {
 
 describe('a node whose removal was cancelled is spared', () => {
   const four = founders('n1', 'n2', 'n3', 'n4')
-  const ring = busy(full(four, SPARING_LEVEL), 3)
+  const ring = busy(full(four, FEATURE_LEVELS.lastingReplaceExemption), 3)
 
   test('until 256 further intents were decided, and again once it is asked for again', () => {
     const mark = keepFromAutoReplace(ring.record, n4, 1)
@@ -100,7 +100,7 @@ describe('a node whose removal was cancelled is spared', () => {
     const later: RingRecord = { ...marked.record, horizon: 9 }
     expect(isKept(marked.record, n4, 1)).toBe(true)
     expect(isKept(later, n4, 1)).toBe(false)
-    expect(isKept({ ...later, features: SPARING_LEVEL }, n4, 1)).toBe(true)
+    expect(isKept({ ...later, features: FEATURE_LEVELS.lastingReplaceExemption }, n4, 1)).toBe(true)
   })
 })
 

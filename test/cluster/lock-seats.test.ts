@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
-import { UNSEATING_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { memberOf, nameIn, type LockVoters } from '../../src/cluster/record/record.js'
 import { after, allAcks, idOf, names, newcomer, planned, verdict, withKeyspace } from './fixture.js'
@@ -150,7 +150,7 @@ describe('whoever leaves', () => {
 })
 
 describe('a voter whose disk is an old copy', () => {
-  const features = UNSEATING_LEVEL
+  const features = FEATURE_LEVELS.staleLockVoterReplacement
   const ring = (count: number, level = features): EncodedRecord =>
     firstRecord(
       Array.from({ length: count }, (_, i) => who(`n${i + 1}`, level)),

@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { ownChanges, ownSettingsIn } from '../../src/cluster/cluster-settings.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
-import { WHOLE_CHARACTERS_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
 import { after, founders, newcomer, verdict } from './fixture.js'
 
@@ -76,8 +76,8 @@ test('nothing is done where it is so already', () => {
 })
 
 test.each([
-  [WHOLE_CHARACTERS_LEVEL, '...'],
-  [WHOLE_CHARACTERS_LEVEL - 1, '\ufffd...'],
+  [FEATURE_LEVELS.characterSafeTruncation, '...'],
+  [FEATURE_LEVELS.characterSafeTruncation - 1, '\ufffd...'],
 ])('at feature level %i a reason that is cut within an emoji ends in %s', (features, end) => {
   const begun = 'a'.repeat(59)
   const set = after(firstRecord([newcomer('n1', 8, features)], 0), [

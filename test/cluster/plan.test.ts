@@ -5,7 +5,7 @@ import { known } from '../../src/base/assert.js'
 import { intentOf } from '../../src/cluster/intent.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { NO_INPUTS, plan, planned as kept } from '../../src/cluster/plan/plan.js'
-import { LAST_COPY_LEVEL, ORDER_LEVEL, RACKLESS_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { SETTLED_MAX, votersOf } from '../../src/cluster/record/record.js'
 import { network, simple } from '../../src/ring/replication.js'
@@ -179,7 +179,7 @@ describe('a keyspace keeps its last copy', () => {
   const emptied = { kind: 'refused', why: 'no node would keep the rows of the keyspace far' }
 
   test('against an alter and a forced leave, until its copies are elsewhere or it is dropped', () => {
-    const held = far(LAST_COPY_LEVEL, 'n3@dc2/a')
+    const held = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
     expect(verdict(held, none)).toMatchObject(emptied)
     expect(verdict(held, leave('n3', true))).toMatchObject(emptied)
     const moved = finished(after(held, [{ ...none, replication: network({ dc1: 1 }) }]))
@@ -188,21 +188,23 @@ describe('a keyspace keeps its last copy', () => {
   })
 
   test('where its last two nodes are forced to leave at once', () => {
-    const both = far(LAST_COPY_LEVEL, 'n3@dc2/a', 'n4@dc2/a')
+    const both = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc2/a')
     const begun = after(both, [leave('n3', true), leave('n4', true)])
     expect(names(begun.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
     expect(verdict(finished(begun), leave('n4', true))).toMatchObject(emptied)
   })
 
   test('a new one waits for the leave of the only node that would keep it, and is refused then', () => {
-    const leaving = after(far(LAST_COPY_LEVEL, 'n3@dc2/a', 'n4@dc3/a'), [leave('n4')])
+    const leaving = after(far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'), [
+      leave('n4'),
+    ])
     const late = { kind: 'create', name: 'late', replication: network({ dc3: 1 }) } as const
     expect(verdict(leaving, late).kind).toBe('waits')
     expect(verdict(finished(leaving), late)).toMatchObject({ why: 'no node is in dc3' })
   })
 
   test('below the level plans stay as they were, but nobody is advised to force it', () => {
-    const held = far(LAST_COPY_LEVEL - 1, 'n3@dc2/a')
+    const held = far(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
     expect([none, leave('n3', true)].map((wish) => verdict(held, wish).kind)).toEqual([
       'done',
       'done',
@@ -239,7 +241,10 @@ describe('an intent', () => {
 
 test('of two values that two agents were asked for, the later one stays', () => {
   const { record } = three
-  const upgraded = known(encodeRecord({ ...record, features: ORDER_LEVEL }), 'a record that fits')
+  const upgraded = known(
+    encodeRecord({ ...record, features: FEATURE_LEVELS.requestOrder }),
+    'a record that fits',
+  )
   for (let i = 0; i < 8; i++) {
     const [first, last] = ['7', '8'].map((value, later) =>
       intentOf(idOf(`n${later + 1}`), record.epoch, 10 * i + later, {
@@ -332,8 +337,8 @@ test('a request that cannot be written is refused for what is wrong with it', ()
 })
 
 test.each([
-  [RACKLESS_LEVEL, 'done'],
-  [RACKLESS_LEVEL - 1, 'refused'],
+  [FEATURE_LEVELS.simpleStrategyIgnoresRacks, 'done'],
+  [FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1, 'refused'],
 ])('at feature level %i the leave of a whole rack is %s with SimpleStrategy', (features, kind) => {
   const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
   const ring = after(firstRecord(all, 0), [

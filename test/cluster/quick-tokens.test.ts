@@ -3,15 +3,15 @@ import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { allocationOf, ringMember, ringOf } from '../../src/cluster/plan/layout.js'
 import { newMember } from '../../src/cluster/plan/membership.js'
-import { QUICK_TOKENS_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
 import { allocate } from '../../src/ring/allocate.js'
 import { compareTokens } from '../../src/ring/token.js'
 import { after, founders, newcomer, withKeyspace } from './fixture.js'
 
 test.each([
-  [QUICK_TOKENS_LEVEL, true],
-  [QUICK_TOKENS_LEVEL - 1, false],
+  [FEATURE_LEVELS.fastTokenAllocation, true],
+  [FEATURE_LEVELS.fastTokenAllocation - 1, false],
 ])('at feature level %i: quickly is %s', (features, isQuick) => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'))
   const parent = known(encodeRecord({ ...record, features }), 'a record that fits')

@@ -4,7 +4,7 @@ import { known } from '../../src/base/assert.js'
 import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { ringOf } from '../../src/cluster/plan/layout.js'
-import { EVENING_LEVEL, RACKLESS_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { imbalanceOf } from '../../src/ring/ownership.js'
 import { placed } from '../../src/ring/placement.js'
@@ -24,8 +24,8 @@ const HELD: readonly (readonly [weight: number, ...tokens: string[]])[] = [
 ]
 
 test.each([
-  [EVENING_LEVEL, 'void'],
-  [EVENING_LEVEL - 1, 'done'],
+  [FEATURE_LEVELS.rebalanceMustImprove, 'void'],
+  [FEATURE_LEVELS.rebalanceMustImprove - 1, 'done'],
 ])('at feature level %i one that makes the ring less even is %s', (features, kind) => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
   const members = record.members.map((member, i) => {
@@ -38,8 +38,12 @@ test.each([
 
 test('one datacenter is levelled although another, less even one cannot be', () => {
   // Each of the three in dc1 has all of its rows, whatever its weight.
-  const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, EVENING_LEVEL))
-  const others = [4, 5, 6, 7, 8].map((n) => newcomer(`n${n}@dc2/rack1`, 1, EVENING_LEVEL))
+  const heavy = [1, 1, 4].map((tokens, i) =>
+    newcomer(`n${i + 1}`, tokens, FEATURE_LEVELS.rebalanceMustImprove),
+  )
+  const others = [4, 5, 6, 7, 8].map((n) =>
+    newcomer(`n${n}@dc2/rack1`, 1, FEATURE_LEVELS.rebalanceMustImprove),
+  )
   const { record } = firstRecord([...heavy, ...others], 0)
   const members = record.members.map((member, i) =>
     member.dc === 'dc1' ? member : { ...member, tokens: [{ hi: i * 2 ** 28, lo: 7 }] },
@@ -66,23 +70,23 @@ describe('where all keyspaces have SimpleStrategy', () => {
   }
 
   test('nodes of another datacenter get even shares of them', () => {
-    expect(unevenness(grown(RACKLESS_LEVEL))).toBeLessThan(1.05)
+    expect(unevenness(grown(FEATURE_LEVELS.simpleStrategyIgnoresRacks))).toBeLessThan(1.05)
   })
 
   test('a rebalance evens these shares, which earlier programs do not look at', () => {
     const wish = { kind: 'rebalance', bar: 1050 } as const
-    const old = grown(RACKLESS_LEVEL - 1)
+    const old = grown(FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1)
     expect(unevenness(old)).toBeGreaterThan(1.1)
     expect(verdict(old, wish).kind).toBe('void')
-    const record = { ...old.record, features: RACKLESS_LEVEL }
+    const record = { ...old.record, features: FEATURE_LEVELS.simpleStrategyIgnoresRacks }
     const upgraded = known(encodeRecord(record), 'a record that fits')
     expect(unevenness(finished(after(upgraded, [wish])))).toBeLessThan(1.051)
   })
 })
 
 test.each([
-  [EVENING_LEVEL, /^no token moves/],
-  [EVENING_LEVEL - 1, /^0 token moves/],
+  [FEATURE_LEVELS.rebalanceMustImprove, /^no token moves/],
+  [FEATURE_LEVELS.rebalanceMustImprove - 1, /^0 token moves/],
 ])('at feature level %i one that finds no move says %s', (features, why) => {
   const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, features))
   const held = withKeyspace(firstRecord(heavy, 0))

@@ -5,7 +5,7 @@ import { intentOf } from '../../src/cluster/intent.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { footprintOf } from '../../src/cluster/plan/footprint.js'
 import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
-import { UNBLOCKING_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { clusterIdOf, votersOf } from '../../src/cluster/record/record.js'
 import { network } from '../../src/ring/replication.js'
@@ -138,7 +138,9 @@ describe('it is refused, with the next step,', () => {
 })
 
 test('of two survivors that are removed at once none is to copy, whichever request was heard first', () => {
-  const all = Array.from({ length: 11 }, (_, i) => newcomer(`n${i + 1}`, 8, UNBLOCKING_LEVEL))
+  const all = Array.from({ length: 11 }, (_, i) =>
+    newcomer(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
+  )
   const made = recovered(withKeyspace(firstRecord(all, 0)), 'n1', 'n2', 'n3', 'n4', 'n5')
   const intents = ['n4', 'n5'].map((name, i) => {
     const wish = { kind: 'remove', hostIds: ids(name), loseData: true } as const

@@ -8,7 +8,7 @@ import { known } from '../../src/base/assert.js'
 import { tasksOf } from '../../src/cluster/changes/copies.js'
 import { placesOf } from '../../src/cluster/plan/places.js'
 import { labelOf, majority } from '../../src/cluster/record/record.js'
-import { REFILL_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { refills } from '../../src/cluster/plan/footprint.js'
 import { Placement } from '../../src/ring/placement.js'
 import type { Member } from '../../src/ring/member.js'
@@ -97,7 +97,7 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
     0,
   )
   const ring = ringOf(wide.record)
-  const now = { ...wide.record, features: REFILL_LEVEL }
+  const now = { ...wide.record, features: FEATURE_LEVELS.refillOnStrategyChange }
   const run = fc.property(anyReplication, anyReplication, (before, next) => {
     const [from, to] = [new Placement(ring, before), new Placement(ring, next)]
     const refilled = refills(now, from, to)
@@ -130,7 +130,10 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
 test('three copies anywhere become two and one in a datacenter: all ranges are refilled', () => {
   const wide = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
   const was = after(wide, [{ kind: 'create', name: 'shop', replication: simple(3) }])
-  const shop = { ...was, record: { ...was.record, features: REFILL_LEVEL } }
+  const shop = {
+    ...was,
+    record: { ...was.record, features: FEATURE_LEVELS.refillOnStrategyChange },
+  }
   const replication = network({ dc1: 2, dc2: 1 })
   const altered = after(shop, [{ kind: 'alter', name: 'shop', replication }])
   const move = known(altered.record.moves[0], 'the movement')

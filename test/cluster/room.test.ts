@@ -11,7 +11,7 @@ import { Peers, type Membership } from '../../src/cluster/peers.js'
 import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import { BANNED_KEPT } from '../../src/cluster/plan/stages.js'
-import { FORGETTING_LEVEL, ROOM_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
 import { network } from '../../src/ring/replication.js'
 import { compareTokens } from '../../src/ring/token.js'
@@ -125,7 +125,7 @@ describe('after very many nodes have left', () => {
   const leave = { kind: 'leave', hostId: idOf('n3'), force: false } as const
 
   test('the record names the latest ones, and no longer grows', () => {
-    const full = ringWith({ features: FORGETTING_LEVEL, banned: leftBy(20_000) })
+    const full = ringWith({ features: FEATURE_LEVELS.banPruning, banned: leftBy(20_000) })
     const left = ended(after(full, [leave]))
     expect(left.record.banned).toHaveLength(BANNED_KEPT)
     expect(left.record.banned).toContainEqual(expect.objectContaining({ hostId: idOf('n3') }))
@@ -193,11 +193,11 @@ function largeRing(count: number, features: number): EncodedRecord {
 
 test('a change begins only if the answers of all nodes that it concerns fit beside the record', () => {
   const alter = { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) } as const
-  const said = verdict(largeRing(4600, ROOM_LEVEL), alter)
+  const said = verdict(largeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
   expect(said).toMatchObject({
     why: expect.stringMatching(/no room for the answers of the 4600 nodes/),
   })
-  const begun = after(largeRing(1000, ROOM_LEVEL), [alter])
+  const begun = after(largeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
   const acks = allAcks(begun)
   const next = after(begun, [], acks)
   expect(isSendable(next.bytes, { ...acks, intents: [] })).toBe(true)
@@ -205,7 +205,7 @@ test('a change begins only if the answers of all nodes that it concerns fit besi
 
 test('a change that began on an earlier release and cannot end does not keep the ring from others', () => {
   const alter = { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) } as const
-  const begun = after(largeRing(4600, ROOM_LEVEL - 1), [alter])
+  const begun = after(largeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
   const { epoch, clusterId, moves } = begun.record
   const [move] = moves
   const said = { ring: { clusterId }, applied: epoch, copied: moves.map(({ id }) => id) }

@@ -7,7 +7,7 @@ import { known } from '../../src/base/assert.js'
 import type { WorkerClock } from '../../src/base/timers.js'
 import { factBytes } from '../../src/rows/repair/cleaned-fact.js'
 import { piecesOf } from '../../src/rows/repair/piece.js'
-import { REPAIR_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { CatchUp } from '../../src/rows/repair/catch-up.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { RpcError, UNKNOWN_SERVICE } from '../../src/base/rpc.js'
@@ -216,7 +216,7 @@ async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
 
 test('a round that began before rows were lost raises no floor', async () => {
   const { services, sight } = await servicesWith(turn)
-  const record = { ...withKeyspace(bare).record, features: REPAIR_LEVEL }
+  const record = { ...withKeyspace(bare).record, features: FEATURE_LEVELS.repair }
   jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
   const { keyspace, range } = known(piecesOf(record, idOf('n1'), 1)[0], 'a piece')
   const round = { epoch: record.epoch, by: idOf('n2'), to: idOf('n1'), keyspace, range }
@@ -257,7 +257,7 @@ test('lost rows are not back before the movements have ended that were under way
 test('nor by the proof of the ranges that the node kept before a movement brought it more', async () => {
   const time = new VirtualTime()
   const { services, sight } = await servicesWith(turn, time.clock())
-  const before = { ...withKeyspace(bare, 1).record, features: REPAIR_LEVEL }
+  const before = { ...withKeyspace(bare, 1).record, features: FEATURE_LEVELS.repair }
   const moves = [{ id: 'under way' }] as unknown as typeof before.moves
   const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
   const isUnderWay = jest.spyOn(sight, 'isUnderWay').mockReturnValue(true)
@@ -274,7 +274,7 @@ test('nor by the proof of the ranges that the node kept before a movement brough
   record.mockReturnValue({
     ...withKeyspace(bare, 3).record,
     epoch: before.epoch + 1,
-    features: REPAIR_LEVEL,
+    features: FEATURE_LEVELS.repair,
   })
   isUnderWay.mockReturnValue(false)
   await time.until(() => isWhole, 10_000)

@@ -24,7 +24,7 @@ import { ROW_KEY_BYTES, ROW_VALUE_BYTES, stampIn } from '../../rows/row.js'
 import { compareVersions, readVersion } from '../../rows/version.js'
 import type { Fence, Stamp, Version } from '../../rows/version.js'
 import { LOCK_NAME_BYTES } from '../../cluster/locks/lock.js'
-import { GUARD_LEVEL } from '../../cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../cluster/record/features.js'
 import { nameIn, type RingRecord } from '../../cluster/record/record.js'
 import { after } from '../system/clock.js'
 import { within } from '../system/deferred.js'
@@ -465,7 +465,7 @@ function lockRefusal(
   fence: Fence | undefined,
 ): ErrorBody | undefined {
   if (trouble === 'level') {
-    const message = `Rows check tokens from feature level ${GUARD_LEVEL} on, and this cluster is below.`
+    const message = `Rows check tokens from feature level ${FEATURE_LEVELS.rowFencing} on, and this cluster is below.`
     const next =
       'Nothing was done. Start every agent with this version, then `murmur config upgrade`.'
     return errorBody('kv.level', message, next)

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import * as v from 'valibot'
 import type { Millis } from '../../base/machine.js'
-import { TEXTS_LEVEL } from '../../cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../cluster/record/features.js'
 import type { RingRecord } from '../../cluster/record/record.js'
 import { HttpAnswer } from '../api/answer.js'
 import { checkQuery, indexed, json, lowered, numberIn, plain, restOf, spanOf } from './call.js'
@@ -202,5 +202,5 @@ function sentenceOf({ why, largest }: Unavailable, record: RingRecord | undefine
     return 'Too few voters of the store answer. `murmur doctor` names those that are missing.'
   if (record === undefined)
     return 'This agent belongs to no ring yet, and only a ring has a store. `murmur doctor` says what it waits for.'
-  return `The ring works at feature level ${record.features}, and the store needs ${TEXTS_LEVEL}. Once all agents run this release, say \`murmur config upgrade\`.`
+  return `The ring works at feature level ${record.features}, and the store needs ${FEATURE_LEVELS.valueRegisters}. Once all agents run this release, say \`murmur config upgrade\`.`
 }

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { LOCKS_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { nameOf, RingPlaceShape } from '../configuration/ring-place.js'
 import type { Speaker } from '../events/log.js'
@@ -17,7 +17,7 @@ const LEFT = 'left'
 
 /** Raised when an older program could not read the directory of a newer one. */
 export const WITNESS_FORMAT = 2
-/** As long as the ring is below LOCKS_LEVEL, programs of level 1 may come back. */
+/** As long as the ring is below level 2, programs of level 1 may come back. */
 const FORMAT_BEFORE_LOCKS = 1
 
 const Shape = v.object({
@@ -60,7 +60,7 @@ export async function writeWitness(
   witness: Omit<Witness, 'format'>,
   features = 0,
 ): Promise<void> {
-  const format = features < LOCKS_LEVEL ? FORMAT_BEFORE_LOCKS : WITNESS_FORMAT
+  const format = hasFeature(features, 'locks') ? WITNESS_FORMAT : FORMAT_BEFORE_LOCKS
   const text = JSON.stringify({ format, ...witness })
   await replaceFile(join(directory, NAME), `${text}\n`)
 }

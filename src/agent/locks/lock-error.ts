@@ -4,7 +4,7 @@
  */
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
 import type { Holder } from '../../cluster/locks/lock.js'
-import { LOCKS_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import { nameIn, type RingRecord } from '../../cluster/record/record.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -130,7 +130,7 @@ function withoutVoters(ring: RingSight): LockError {
       ? new LockError('lock.ring', 'This agent belongs to no ring, and only a ring has locks.')
       : new LockError('lock.ring', `No locks here yet: ${outside.what}.`, null, outside.next)
   }
-  return record.features < LOCKS_LEVEL
-    ? new LockError('lock.level', 'The ring still works as an earlier release does, without locks.')
-    : tooFew(ring)
+  return hasFeature(record.features, 'locks')
+    ? tooFew(ring)
+    : new LockError('lock.level', 'The ring still works as an earlier release does, without locks.')
 }

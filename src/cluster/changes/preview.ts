@@ -18,7 +18,7 @@ import { changesOf, replicationAfter, ringAfter, ringAfterMove, ringOf } from '.
 import { acksOf, NO_INPUTS, planned, type Blocked, type Planned } from '../plan/plan.js'
 import { newcomersOf, missingFor, isIrrevocable } from '../plan/stages.js'
 import { command, type RequestVerdict } from '../plan/step.js'
-import { GIVING_UP_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import {
   hasVote,
@@ -90,7 +90,7 @@ export function meaningOf(wish: RingChange, record: RingRecord): readonly RingCh
       const moves = new Set(wish.hostIds.flatMap((hostId) => joinOf(record, hostId) ?? []))
       if (moves.size === 0) return [wish]
       // Past `prepare`, the way back has a barrier, which waits for the newcomer unless it is given up.
-      const isLosing = wish.loseData && record.features >= GIVING_UP_LEVEL
+      const isLosing = wish.loseData && hasFeature(record.features, 'removalDuringMovement')
       const hostIds = wish.hostIds.filter((hostId) => {
         const stage = joinOf(record, hostId)?.stage
         return stage === undefined || (isLosing && stage !== 'prepare')

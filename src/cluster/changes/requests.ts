@@ -34,7 +34,7 @@ import {
 } from '../intent.js'
 import type { Peers } from '../peers.js'
 import type { Blocked } from '../plan/plan.js'
-import { SPARING_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { BYTES_MAX } from '../record/fields.js'
 import { heldNamedNow, namedNow } from '../record/named-now.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
@@ -687,15 +687,21 @@ export function keepFromAutoReplace(
   generation: number,
 ): Intent {
   // Below the level a voter with an earlier program finds the mark only by the horizon.
-  return keeping(record.features < SPARING_LEVEL ? record.horizon : ANY_EPOCH, hostId, generation)
+  return keeping(
+    hasFeature(record.features, 'lastingReplaceExemption') ? ANY_EPOCH : record.horizon,
+    hostId,
+    generation,
+  )
 }
 
 /** Whether an operator kept a node, which is down, from autoReplace. */
 export function isKept(record: RingRecord, hostId: HostId, generation: number): boolean {
   const { settled, features, horizon } = record
   if (settled.length === 0) return false
-  // Marks from below SPARING_LEVEL have the horizon of their time, which is 0 for the first 256 requests.
-  const bases = features < SPARING_LEVEL ? [horizon] : [ANY_EPOCH, horizon, 0]
+  // Marks from below level 3 have the horizon of their time, which is 0 for the first 256 requests.
+  const bases = hasFeature(features, 'lastingReplaceExemption')
+    ? [ANY_EPOCH, horizon, 0]
+    : [horizon]
   const ids = bases.map((base) => keeping(base, hostId, generation).id)
   return settled.some(({ id }) => ids.includes(id))
 }

@@ -33,7 +33,7 @@ import { acksOf, NO_INPUTS, type Blocked } from '../plan/plan.js'
 import { judgeRebalance, passOver } from '../plan/rebalancing.js'
 import { newcomersOf, cannotEndWithout } from '../plan/stages.js'
 import { digestHex } from '../record/digest.js'
-import { EPHEMERAL_LEVEL, EVENING_LEVEL, GIVING_UP_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { heldNamedNow } from '../record/named-now.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import {
@@ -497,8 +497,8 @@ export class Rules {
     })
     for (const { due } of gone) if (due > now) this.lookAt(due, now)
     // Earlier programs know no members that keep nothing, and would not ask in their turn.
-    const present = this.hereOf(votersOf(record)).filter(
-      ({ features }) => features >= EPHEMERAL_LEVEL,
+    const present = this.hereOf(votersOf(record)).filter(({ features }) =>
+      hasFeature(features, 'ephemeralMembers'),
     )
     const due = gone.filter((each) => each.due <= now).map(({ hostId }) => hostId)
     if (due.length === 0 || inOrder(present, current.digest)[0]?.hostId !== this.self) return []
@@ -623,7 +623,7 @@ export class Rules {
   }
 
   private givingUpNewcomers(move: Move, { record }: Sight): readonly Intent[] {
-    if (record.features < GIVING_UP_LEVEL) return []
+    if (!hasFeature(record.features, 'removalDuringMovement')) return []
     const { peers } = this.parts
     const hostIds = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
     if (hostIds.length === 0) return []
@@ -702,7 +702,7 @@ function judgeLevelling(record: RingRecord): boolean {
   const { rebalanceAbove, rebalanceGain } = settingsIn(record.config)
   const pass = passOver(record, POLICY_BAR)
   // Voters with earlier programs look at the fullest node of the whole ring alone.
-  const isWorth = (record.features < EVENING_LEVEL ? [pass] : pass.evened).some(
+  const isWorth = (hasFeature(record.features, 'rebalanceMustImprove') ? pass.evened : [pass]).some(
     ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
   )
   if (pass.moves.length === 0 || !isWorth) return false

@@ -10,7 +10,7 @@ import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RecordDigest } from '../record/digest.js'
 import { handoverName, oldLocksOf } from '../plan/committee.js'
-import { FRAGMENTS_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { majority, type LockVoters } from '../record/record.js'
 import { Claims, type ClaimsOptions } from './claims.js'
 import type { ListedLock, LockClaim, LockCommand, LockEvent, VoterSight } from './lock-event.js'
@@ -309,7 +309,7 @@ export class Locks {
     const address = this.addressOf(to)
     const bytes = address === undefined ? undefined : lockBytes(message)
     if (address === undefined || bytes === undefined) return
-    if (via === 'fragments' && this.features >= FRAGMENTS_LEVEL)
+    if (via === 'fragments' && hasFeature(this.features, 'lockFragments'))
       this.fragments.send(address, bytes, now)
     else effects.push({ kind: via === 'datagram' ? 'send' : 'stream', to: address, bytes })
   }

@@ -12,7 +12,7 @@ import { scramble } from '../../base/random.js'
 import type { Member } from '../../ring/member.js'
 import type { Ring } from '../../ring/ring.js'
 import { tokenInto } from '../../ring/token.js'
-import { EVEN_PARTS_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { ascending, count, name, written } from '../record/fields.js'
 
 /** Most parts of one group: its participants hold a lock for each. */
@@ -46,7 +46,7 @@ export function ownersOfParts(
   features: number,
   takesPart: (member: Member) => boolean,
 ): Uint16Array {
-  return (features >= EVEN_PARTS_LEVEL ? evenly : clockwise)(ring, parts, takesPart)
+  return (hasFeature(features, 'evenShards') ? evenly : clockwise)(ring, parts, takesPart)
 }
 
 interface Share {
@@ -93,7 +93,7 @@ function sharesOf(ring: Ring, parts: number, takesPart: (member: Member) => bool
 }
 
 /**
- * The owners below EVEN_PARTS_LEVEL: the first participant clockwise from the beginning of each part. Where the tokens
+ * The owners below level 4: the first participant clockwise from the beginning of each part. Where the tokens
  * of a ring are evenly spaced, they may line up with the parts, and one participant gets them all.
  */
 function clockwise(ring: Ring, parts: number, takesPart: (member: Member) => boolean): Uint16Array {

@@ -20,7 +20,7 @@ import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { countFirst } from '../../base/place.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { EPHEMERAL_LEVEL, INHERITED_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { bytesOf } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
 import type { ListedLock, VoterSight } from './lock-event.js'
@@ -417,7 +417,7 @@ export class Voter {
    * RESET alone: after the next recovery their ballots would be lower.
    */
   private ballotsBefore(now: Millis): number {
-    if (this.features < EPHEMERAL_LEVEL) return 0
+    if (!hasFeature(this.features, 'ephemeralMembers')) return 0
     return Math.max(0, Math.floor(this.members.time(now) - YEAR_2020)) * BALLOTS_A_MILLI
   }
 
@@ -648,7 +648,8 @@ export class Voter {
   private read(to: HostId, asked: BodyOf<'read'>): void {
     const { life, query, name, seen, waits } = asked
     const { at: ballot, value } = this.registers.get(name)
-    const at = this.features >= INHERITED_LEVEL && this.inherited.has(name) ? 0 : ballot
+    const at =
+      hasFeature(this.features, 'inheritedRegisterBallot') && this.inherited.has(name) ? 0 : ballot
     // A text that is not on disk yet could be undone by a restart: the answer waits.
     const stored = !this.unstored.has(name)
     if (stored && (!waits || value.token > seen)) {

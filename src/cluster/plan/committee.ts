@@ -19,7 +19,7 @@ import {
   type LockVoters,
 } from '../record/record.js'
 import { done, noEffect, waits, type RequestVerdict, type Acks, type PlanStep } from './step.js'
-import { LOCKS_LEVEL, UNSEATING_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 
 /** In a cluster of at most this many members all vote: more would make a ballot slow. */
 export const ALL_VOTE = 50
@@ -124,7 +124,7 @@ export function withLockVoters(
 ): PlanStep {
   const { locks } = record
   const all = eligible(record)
-  if (record.features < LOCKS_LEVEL || all.length === 0) return { record, why: '' }
+  if (!hasFeature(record.features, 'locks') || all.length === 0) return { record, why: '' }
   const old = oldLocksOf(record)
   const isOld = (hostId: HostId): boolean =>
     old !== undefined && isNeededForLocks(record, hostId) && acks?.copied(old, hostId) === true
@@ -176,7 +176,9 @@ export function oldLocksOf({
   locks,
   features,
 }: Pick<RingRecord, 'locks' | 'features'>): string | undefined {
-  return locks === null || features < UNSEATING_LEVEL ? undefined : `old-locks@${locks.since}`
+  return locks === null || !hasFeature(features, 'staleLockVoterReplacement')
+    ? undefined
+    : `old-locks@${locks.since}`
 }
 
 /** The record once a majority of the new voters has copied the registers; undefined before. */

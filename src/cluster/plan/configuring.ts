@@ -5,7 +5,7 @@
  */
 import { utf8Length } from '../../base/utf8.js'
 import { canonicalValue, problemOf, isOwn, ownPart } from '../cluster-settings.js'
-import { OWN_SETTINGS_LEVEL } from '../record/features.js'
+import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import { SETTING_VALUE_BYTES } from '../record/fields.js'
 import { cutShort, type ConfigEntry, type RingRecord } from '../record/record.js'
 import { hasRoom, overfull } from './room.js'
@@ -80,10 +80,10 @@ function withEntry(
 }
 
 function problemWith(record: RingRecord, name: string, value: string): RequestVerdict | undefined {
-  if (record.features < OWN_SETTINGS_LEVEL) {
+  if (!hasFeature(record.features, 'customSettings')) {
     const why = 'once all its agents are of a murmur that knows such settings'
     return refused(
-      `${name} needs feature level ${OWN_SETTINGS_LEVEL}, and the ring is at ${record.features}`,
+      `${name} needs feature level ${FEATURE_LEVELS.customSettings}, and the ring is at ${record.features}`,
       command(why, 'config', 'upgrade'),
     )
   }

@@ -13,7 +13,7 @@ import type { Replication } from '../../ring/replication.js'
 import { Ring, type PendingChange } from '../../ring/ring.js'
 import { textOf, type Token } from '../../ring/token.js'
 import { differences, transfer, type Transfer } from '../../ring/transfer.js'
-import { REFILL_LEVEL } from '../record/features.js'
+import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import { majority, type Move, type RecordKeyspace, type RingRecord } from '../record/record.js'
 import { replicationAfter, ringAfterMove, ringOf } from './layout.js'
 
@@ -255,19 +255,24 @@ export function refills(record: RingRecord, before: Placement, after: Placement)
 
 /**
  * Whether the strategy changes, and with it the sets that quorums are counted in: SimpleStrategy
- * knows no datacenters. Below REFILL_LEVEL planners ignore that, and all must plan alike.
+ * knows no datacenters. Below level 3 planners ignore that, and all must plan alike.
  */
 export function isRecounted(
   { features }: Pick<RingRecord, 'features'>,
   before: Placement,
   after: Placement,
 ): boolean {
-  return features >= REFILL_LEVEL && before.replication.kind !== after.replication.kind
+  return (
+    hasFeature(features, 'refillOnStrategyChange') &&
+    before.replication.kind !== after.replication.kind
+  )
 }
 
 /** Whether the remaining replicas need a refill that the feature level of the record does not allow. */
 export function isLeftUnfilled(record: RingRecord, before: Placement, after: Placement): boolean {
-  const isDue = isRecounted({ features: REFILL_LEVEL }, before, after) && canMiss(before, after)
+  const isDue =
+    isRecounted({ features: FEATURE_LEVELS.refillOnStrategyChange }, before, after) &&
+    canMiss(before, after)
   return isDue && !isRecounted(record, before, after)
 }
 

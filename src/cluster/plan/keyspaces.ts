@@ -6,7 +6,7 @@ import {
   replicationOption,
   type Replication,
 } from '../../ring/replication.js'
-import { LAST_COPY_LEVEL, UNBLOCKING_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
 import { clash, isEmptied } from './footprint.js'
 import { begin, describe, distinct, lostBy } from './stages.js'
@@ -45,10 +45,10 @@ export function judgeCreate(
   const next = { ...record, keyspaces }
   // With one or two copies, the barriers of a removal would wait for the very node that it removes.
   const held = record.moves.find((move) => lostBy(next, move).length > 0)
-  if (held !== undefined && record.features >= UNBLOCKING_LEVEL)
+  if (held !== undefined && hasFeature(record.features, 'noWaitForDeadNodes'))
     return waits(`${describe(record, held)} is under way, and it would have no majority`, held.id)
   const last = record.moves.find((move) => isEmptied(record, move, created))
-  if (last !== undefined && record.features >= LAST_COPY_LEVEL)
+  if (last !== undefined && hasFeature(record.features, 'lastReplicaProtection'))
     return waits(`${describe(record, last)} is under way, and no other node would keep it`, last.id)
   return done(next, `keyspace ${name} with ${describeReplication(replication)}`)
 }

@@ -8,7 +8,7 @@ import type { TokenClaim, Member } from '../../ring/member.js'
 import { factorsOf, simple, type Factor, type Replication } from '../../ring/replication.js'
 import { changed, Ring, type PendingChange } from '../../ring/ring.js'
 import { DEFAULT_COPIES } from '../keyspace.js'
-import { RACKLESS_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import {
   labelOf,
   memberOf,
@@ -111,7 +111,8 @@ export function copiesOf(replication: Replication): (readonly [dc: string, copie
 export function allocationOf(record: RingRecord, dcs: readonly string[]): Replication {
   const replications = replicationsOf(record)
   const isSimple = replications.length > 0 && replications.every(({ kind }) => kind === 'simple')
-  if (isSimple && record.features >= RACKLESS_LEVEL) return simple(mostCopies(replications, ''))
+  if (isSimple && hasFeature(record.features, 'simpleStrategyIgnoresRacks'))
+    return simple(mostCopies(replications, ''))
   const all = [...new Set([...record.members.map(({ dc }) => dc), ...dcs])].sort()
   const most = (dc: string): Factor => ({ all: mostCopies(replications, dc), transient: 0 })
   return { kind: 'network', factors: new Map(all.map((dc) => [dc, most(dc)])) }

@@ -28,12 +28,7 @@ import {
 } from './stages.js'
 import { allocationOf, changesOf, copiesOf, ringAfter, ringMember, ringOf } from './layout.js'
 import { crowded } from './room.js'
-import {
-  GIVING_UP_LEVEL,
-  QUICK_TOKENS_LEVEL,
-  RACKLESS_LEVEL,
-  REFILL_LEVEL,
-} from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { command, done, HOW_FAR, noEffect, refused, type RequestVerdict, waits } from './step.js'
 
 /** @param seed the digest of the parent record */
@@ -97,7 +92,8 @@ export function judgeRemove(
   const joining = there.find((hostId) => memberOf(record, hostId)?.state === 'joining')
   if (joining !== undefined) {
     const why = `${nameIn(record, joining)} is still joining`
-    if (record.features >= GIVING_UP_LEVEL) return waits(`${why}, which is undone first`)
+    if (hasFeature(record.features, 'removalDuringMovement'))
+      return waits(`${why}, which is undone first`)
     return refused(why, undoing(record, joining))
   }
   if (standing(record, there) === 0) return refused('nobody would be left', 'Keep one node.')
@@ -175,7 +171,7 @@ function allocated(record: RingRecord, member: RecordMember, count: number, seed
     joins.flatMap((move) => changesOf(record, move)),
   )
   const replication = allocationOf(record, [member.dc])
-  const isQuick = record.features >= QUICK_TOKENS_LEVEL
+  const isQuick = hasFeature(record.features, 'fastTokenAllocation')
   return allocate(taken, replication, wanted, seed, isQuick)
 }
 
@@ -211,7 +207,8 @@ function shortage(record: RingRecord, without: readonly HostId[]): string | unde
   const before = record.members.filter(({ tokens }) => tokens.length > 0)
   const after = before.filter(({ hostId }) => !without.includes(hostId))
   for (const { name, replication } of record.keyspaces) {
-    const hasRacks = replication.kind === 'network' || record.features < RACKLESS_LEVEL
+    const hasRacks =
+      replication.kind === 'network' || !hasFeature(record.features, 'simpleStrategyIgnoresRacks')
     for (const [dc, copies] of copiesOf(replication)) {
       const isThere = (member: RecordMember): boolean => dc === '' || member.dc === dc
       const short = shortageOf(copies, before.filter(isThere), after.filter(isThere), hasRacks)
@@ -266,7 +263,9 @@ export function judgeUpgrade(record: RingRecord, features: number): RequestVerdi
   const old = record.members.find((member) => member.features < features)
   // The level decides what a change of replication copies: it stays until the movement has ended.
   const altering = record.moves.find(({ alters }) => alters !== null)
-  const isRefilled = record.features < REFILL_LEVEL && features >= REFILL_LEVEL
+  const isRefilled =
+    !hasFeature(record.features, 'refillOnStrategyChange') &&
+    hasFeature(features, 'refillOnStrategyChange')
   if (old === undefined && altering !== undefined && isRefilled)
     return waits(`${describe(record, altering)} is under way`, altering.id)
   if (old === undefined)

@@ -2,7 +2,7 @@
 import { isInVain, NOT_EVENER, searchMoves, type Rebalance } from '../../ring/rebalance.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
-import { EVENING_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import type { RecordHolding, RingRecord } from '../record/record.js'
 import { compareTokens } from '../../ring/token.js'
 import { begin } from './stages.js'
@@ -16,7 +16,8 @@ export function judgeRebalance(record: RingRecord, id: string, bar: number): Req
   const [first] = record.moves
   if (first !== undefined) return waits('movements are under way', first.id)
   const pass = passOver(record, bar)
-  if (record.features >= EVENING_LEVEL && isInVain(pass, ratioOf(bar))) return noEffect(NOT_EVENER)
+  if (hasFeature(record.features, 'rebalanceMustImprove') && isInVain(pass, ratioOf(bar)))
+    return noEffect(NOT_EVENER)
   if (pass.moves.length === 0) return noEffect(pass.reason)
   const tokens = levelledBy(pass)
   return (

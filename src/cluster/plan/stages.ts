@@ -10,12 +10,7 @@
  * this barrier).
  */
 import type { Token } from '../../ring/token.js'
-import {
-  FORGETTING_LEVEL,
-  LAST_COPY_LEVEL,
-  ROOM_LEVEL,
-  UNBLOCKING_LEVEL,
-} from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import {
   majority,
   memberOf,
@@ -59,7 +54,9 @@ export function begin(record: RingRecord, move: Move, what: string): RequestVerd
       `the movement ${held.id} (${describe(record, held)}) holds one of its ranges`,
       held.id,
     )
-  const empty = record.features < LAST_COPY_LEVEL ? undefined : emptiedBy(record, move)
+  const empty = hasFeature(record.features, 'lastReplicaProtection')
+    ? emptiedBy(record, move)
+    : undefined
   if (empty !== undefined) return empty
   const { targets, parties, olds } = footprintOf(record, move)
   const lost = lostBy(record, move)
@@ -82,8 +79,9 @@ export function begin(record: RingRecord, move: Move, what: string): RequestVerd
     return done({ ...record, moves: [...record.moves, last] }, `${what} once its locks are copied`)
   }
   const begun = { ...record, moves: [...record.moves, move] }
-  const full =
-    record.features < ROOM_LEVEL ? undefined : crowdedByAcks(begun, parties.length, targets.length)
+  const full = hasFeature(record.features, 'ackSizeCheck')
+    ? crowdedByAcks(begun, parties.length, targets.length)
+    : undefined
   return full ?? done(begun, `${what}: prepared`)
 }
 
@@ -201,7 +199,9 @@ export function turnBack(record: RingRecord, move: Move): PlanStep | undefined {
 /** Whether only the removal of a dead node ends the wait for it: the movement goes back already, or follows a recovery. */
 export function isIrrevocable(record: RingRecord, { stage, nodes }: Move): boolean {
   const isLost = (hostId: HostId): boolean => memberOf(record, hostId)?.state === 'lost'
-  return record.features >= UNBLOCKING_LEVEL && (stage === 'back' || nodes.some(isLost))
+  return (
+    hasFeature(record.features, 'noWaitForDeadNodes') && (stage === 'back' || nodes.some(isLost))
+  )
 }
 
 function atStage(record: RingRecord, move: Move, stage: Move['stage']): RingRecord {
@@ -344,7 +344,7 @@ function banAll(
   const kept = record.banned.filter(({ hostId }) => !hostIds.includes(hostId))
   const all = [...kept, ...fresh]
   // A node that is forgotten knows by its own disk that it may not come back, see `Learner`.
-  if (record.features >= FORGETTING_LEVEL && all.length > BANNED_KEPT)
+  if (hasFeature(record.features, 'banPruning') && all.length > BANNED_KEPT)
     all.sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1)).splice(BANNED_KEPT)
   return all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
 }

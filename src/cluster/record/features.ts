@@ -1,76 +1,80 @@
 /**
- * The feature levels. A ring uses one level, which its record names, and every member understands it. So
- * agents of two releases form one cluster: what an earlier program cannot read, or would judge otherwise,
- * waits until an operator raises the level.
+ * Feature levels, which let agents of different versions form one cluster. The ring record names
+ * the level in use, and every member supports it. Behaviour that an older agent cannot decode, or
+ * would plan differently, stays off until an operator raises the level with `config upgrade`.
+ *
+ * Levels 1 to 4 are released and frozen: voters recompute each proposed record and compare digests,
+ * so the planner must produce the same bytes at those levels. `test/released/` checks this.
  */
 
 // ANCHOR: features
-/** The highest feature level that this program understands. */
+/** The highest feature level that this build supports. */
 export const FEATURES = 4
 
-/** From this level on a record names the lock voters. */
-export const LOCKS_LEVEL = 2
-/** From this level on a record has room for settings that users name themselves, which are longer. */
-export const OWN_SETTINGS_LEVEL = 2
-/** From this level on every node says whether its copies are up to date. */
-export const CURRENT_LEVEL = 2
-/** From this level on every member reads the tokens of locks that guard a row. */
-export const GUARD_LEVEL = 2
-/** From this level on every member knows the promises and floors of a repair. */
-export const REPAIR_LEVEL = 2
+/** The level that introduced each feature. */
+export const FEATURE_LEVELS = {
+  /** The ring record names the lock voters. */
+  locks: 2,
+  /** The ring record can hold user-defined settings. */
+  customSettings: 2,
+  /** Every node gossips whether its replicas are up to date. */
+  replicaFreshness: 2,
+  /** Replicas store and check the fencing token of a row. */
+  rowFencing: 2,
+  /** Replicas honour the write barriers and purge watermarks of repair. */
+  repair: 2,
 
-/** From this level on lock voters keep texts. */
-export const TEXTS_LEVEL = 3
-/**
- * From this level on a change of strategy refills every range that needs it, even if its replicas stay
- * the same.
- */
-export const REFILL_LEVEL = 3
-/** From this level on movements go on without nodes that are given up, whatever stage they are in. */
-export const GIVING_UP_LEVEL = 3
-/**
- * From this level on voters know a node that an operator kept from autoReplace by a mark that does not
- * depend on the horizon. Earlier programs would ask for its removal again and again.
- */
-export const SPARING_LEVEL = 3
-/** From this level on replicas take many rows with one question. */
-export const BATCHES_LEVEL = 3
+  /** Lock voters store value registers. */
+  valueRegisters: 3,
+  /** A change of replication strategy repairs ranges even if their replicas stay the same. */
+  refillOnStrategyChange: 3,
+  /** A range movement continues without removed nodes, at any stage. */
+  removalDuringMovement: 3,
+  /** An exemption from `autoReplace` outlives the deduplication window of requests. */
+  lastingReplaceExemption: 3,
+  /** Replicas accept many rows in one request. */
+  batchWrites: 3,
 
-/**
- * From this level on a record forgets the oldest nodes that left: each member of the ring, and each node that may
- * join, remembers by itself that it was taken out.
- */
-export const FORGETTING_LEVEL = 4
-/** From this level on a movement begins only if the acknowledgements that end it fit beside the record. */
-export const ROOM_LEVEL = 4
-/** From this level on requests are decided in the order in which they were asked for, whichever agents were asked. */
-export const ORDER_LEVEL = 4
-/** From this level on no rebalance begins that would leave the ring less even than it is. */
-export const EVENING_LEVEL = 4
-/** From this level on the tokens of a joiner with many of them are chosen among fewer places. */
-export const QUICK_TOKENS_LEVEL = 4
-/** From this level on replicas say how late the stamps are that they have taken. */
-export const MOMENTS_LEVEL = 4
-/** From this level on every node puts together what voters of the locks send in fragments. */
-export const FRAGMENTS_LEVEL = 4
-/** From this level on a text that voters have from an earlier committee is read only after a ballot of the present one. */
-export const INHERITED_LEVEL = 4
-/** From this level on nodes tell what to do about their own findings as values too, not as text alone. */
-export const STEPS_LEVEL = 4
-/** From this level on the parts of a shared group are divided evenly, whatever the tokens of the ring. */
-export const EVEN_PARTS_LEVEL = 4
-/** Programs that understand this level remove dead members that kept nothing. The ring may work at a lower one. */
-export const EPHEMERAL_LEVEL = 4
-/** Programs that understand this level found a ring with fewer agents than they expect, if another one was told to. */
-export const FEWER_FOUNDERS_LEVEL = 4
-/** From this level on a lock voter whose disk is an old copy gives its seat to another member. */
-export const UNSEATING_LEVEL = 4
-/** From this level on no leave and no change of replication takes the last copy of a keyspace. */
-export const LAST_COPY_LEVEL = 4
-/** From this level on racks count neither for a leave nor for new tokens where SimpleStrategy ignores them. */
-export const RACKLESS_LEVEL = 4
-/** From this level on neither a new keyspace nor a movement that cannot be cancelled makes the ring wait for the dead. */
-export const UNBLOCKING_LEVEL = 4
-/** From this level on a reason that is cut short ends with a whole character. */
-export const WHOLE_CHARACTERS_LEVEL = 4
+  /** The record drops its oldest bans, because each node remembers its own removal. */
+  banPruning: 4,
+  /** A range movement starts only if its acknowledgements fit into the record. */
+  ackSizeCheck: 4,
+  /** Requests are decided in the order of submission, whichever agents received them. */
+  requestOrder: 4,
+  /** The planner rejects a rebalance that would make ownership less even. */
+  rebalanceMustImprove: 4,
+  /** Token allocation considers fewer candidates for a node with many tokens. */
+  fastTokenAllocation: 4,
+  /** Replicas report their highest timestamp, which coordinators read before a write. */
+  timestampReads: 4,
+  /** Nodes reassemble lock messages that were sent in fragments. */
+  lockFragments: 4,
+  /** A register copied from earlier lock voters is read only after a ballot of the current ones. */
+  inheritedRegisterBallot: 4,
+  /** Gossiped findings carry structured steps in addition to text. */
+  findingSteps: 4,
+  /** The shards of a group are spread evenly, regardless of ring tokens. */
+  evenShards: 4,
+  /** Agents that support this level remove dead ephemeral members, at any level of the ring. */
+  ephemeralMembers: 4,
+  /** Agents that support this level join a forced bootstrap with fewer nodes than `expect`. */
+  forcedBootstrap: 4,
+  /** A lock voter with a stale disk is replaced by another member. */
+  staleLockVoterReplacement: 4,
+  /** No decommission or replication change removes the last replica of a keyspace. */
+  lastReplicaProtection: 4,
+  /** Decommission and token allocation ignore racks if SimpleStrategy does. */
+  simpleStrategyIgnoresRacks: 4,
+  /** Neither a new keyspace nor an irreversible movement blocks the ring on dead nodes. */
+  noWaitForDeadNodes: 4,
+  /** A truncated reason ends at a character boundary. */
+  characterSafeTruncation: 4,
+} satisfies Record<string, number>
 // ANCHOR_END: features
+
+export type Feature = keyof typeof FEATURE_LEVELS
+
+/** Whether a ring or an agent at feature level `level` has the feature. */
+export function hasFeature(level: number, feature: Feature): boolean {
+  return level >= FEATURE_LEVELS[feature]
+}

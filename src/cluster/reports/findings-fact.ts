@@ -8,7 +8,7 @@ import { readSteps, stepsText } from '../../base/steps-text.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { STEPS_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import type { Finding, FindingCode } from './finding.js'
 
 export const FINDINGS_FACT = 'findings'
@@ -35,9 +35,9 @@ type Published = Omit<Finding, 'steps'> & { readonly steps?: readonly AdvisedSte
  */
 export function findingsFactBytes(all: readonly Published[], features = 0): Uint8Array | null {
   if (all.length === 0) return null
-  return features < STEPS_LEVEL
-    ? encoded(Told, all, CAPACITY)
-    : encoded(WithSteps, [all, all.map(({ steps = [] }) => textOf(steps))], CAPACITY)
+  return hasFeature(features, 'findingSteps')
+    ? encoded(WithSteps, [all, all.map(({ steps = [] }) => textOf(steps))], CAPACITY)
+    : encoded(Told, all, CAPACITY)
 }
 
 function textOf(steps: readonly AdvisedStep[]): string {

@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { keyspaceLabelled, labelOf, memberOf, nameIn, type RingRecord } from '../record/record.js'
-import { CURRENT_LEVEL } from '../record/features.js'
+import { hasFeature } from '../record/features.js'
 import { CURRENT_FACT, readCurrentFact } from './current-fact.js'
 import type { Proof } from './proof.js'
 import { PROOFS, readRepairFact, REPAIR_FACT } from './repair-fact.js'
@@ -80,7 +80,8 @@ function proofOf(keyspace: string, proofs: readonly Proof[]): Proof | readonly [
 
 /** Whether a node has rows and does not say yet that they are up to date since its start. */
 function isBehind(member: MemberView, { features }: RingRecord): boolean {
-  if (features < CURRENT_LEVEL || factOf(member, REPAIR_FACT) === null) return false
+  if (!hasFeature(features, 'replicaFreshness') || factOf(member, REPAIR_FACT) === null)
+    return false
   return readCurrentFact(factOf(member, CURRENT_FACT)) !== member.generation
 }
 

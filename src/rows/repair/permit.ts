@@ -7,7 +7,7 @@ import { keeps, placesOf } from '../../cluster/plan/places.js'
 import { DISTRUSTED, type NodeSight } from '../node-sight.js'
 import { isMoving } from './piece.js'
 import type { Question } from './question.js'
-import { REPAIR_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 
 export type RoundSight = Pick<NodeSight, 'self' | 'record' | 'trusted'>
 
@@ -23,7 +23,7 @@ export function objectionToRound(
   if (to !== self) return `this node is not ${to}, which is asked`
   if (!trusted) return DISTRUSTED
   if (record?.epoch !== epoch) return `this node acts on epoch ${record?.epoch ?? 0}`
-  if (record.features < REPAIR_LEVEL) return 'some member may not know of promises'
+  if (!hasFeature(record.features, 'repair')) return 'some member may not know of promises'
   if (life !== 0 && life !== ownLife) return 'this node was started anew meanwhile'
   if (isMoving(record, keyspace, range)) return 'the range is moving'
   const places = placesOf(record, { keyspace, token: range.right })

@@ -10,7 +10,7 @@ import type { NodeSight } from '../node-sight.js'
 import type { Rpc } from '../../base/rpc.js'
 import { BoundsMap } from '../store/bounds.js'
 import { CLEANED_FACT, uncleaned } from './cleaned-fact.js'
-import { REPAIR_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import type { RepairPiece } from './piece.js'
 import type { Proof, Proving } from '../../cluster/reports/proof.js'
 import type { Question, RepairAnswer } from './question.js'
@@ -240,7 +240,7 @@ export class Repairer implements Proving {
     const { record } = sight
     if (this.time.now() < this.quietUntil) this.restUntil = 0
     if (this.closed || this.restUntil === 0 || !sight.trusted) return undefined
-    if (record === undefined || record.features < REPAIR_LEVEL) return undefined
+    if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
     const now = sight.time(this.time.now())
     this.rota.under(record, size() / PIECE_BYTES, now)
     this.bounds = await versions.boundsNow()

@@ -1,7 +1,7 @@
 /**
  * Writes of many rows, such as an import: each replica gets its rows with one question, and stores them in one
  * batch. One more question before says how late the stamps of these replicas are, so that the rows win over what was
- * written before; below MOMENTS_LEVEL they go without. A row counts only if all of its replicas have taken it, which satisfies
+ * written before; below level 4 they go without. A row counts only if all of its replicas have taken it, which satisfies
  * every level that it has enough replicas for. Whatever else becomes of a row (a replica is away, a range moves, a lock guards it) is left to the way that single rows go: the caller
  * writes it again there. Where a replica may have taken the row, it keeps its stamp: with a later one it would undo
  * what other clients have written since they read it.
@@ -12,7 +12,7 @@ import { fitting } from '../../base/fitting.js'
 import type { Millis } from '../../base/machine.js'
 import type { Rpc } from '../../base/rpc.js'
 import { inTime, type ServiceClock } from '../../base/timers.js'
-import { BATCHES_LEVEL, MOMENTS_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import { placesOf } from '../../cluster/plan/places.js'
 import type { RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -76,9 +76,10 @@ export class BatchWrites {
   async write(puts: readonly Put[], patience: Millis): Promise<readonly (Tried | undefined)[]> {
     const { record } = this.parts.sight
     const tried = puts.map((): Tried | undefined => undefined)
-    if (record === undefined || record.features < BATCHES_LEVEL) return tried
+    if (record === undefined || !hasFeature(record.features, 'batchWrites')) return tried
     // Stores of their own do not say how late their stamps are, so each row is looked at before.
-    if (record.features >= MOMENTS_LEVEL && !this.parts.plane.knowsMoments) return tried
+    if (hasFeature(record.features, 'timestampReads') && !this.parts.plane.knowsMoments)
+      return tried
     const until = this.parts.time.now() + patience
     const sending = this.grouped(puts, record).map(async (group) => {
       const rows = await this.stamped(group, record, patience)

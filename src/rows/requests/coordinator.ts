@@ -36,7 +36,7 @@ import {
   type Places,
   type RowPlace,
 } from '../../cluster/plan/places.js'
-import { GUARD_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import { rowPlace } from '../row.js'
 import { DAMAGED, keyOf, type Answer, type Ask, type Behind, type Request } from './request.js'
 import { compareVersions, endOf, type Guard } from '../version.js'
@@ -334,7 +334,7 @@ export class Coordinator {
     if (current === undefined) return
     const { epoch } = current
     const by = ring.self
-    const isOld = (ring.record?.features ?? 0) < GUARD_LEVEL
+    const isOld = !hasFeature(ring.record?.features ?? 0, 'rowFencing')
     for (const { to, ask: wanted } of errands) {
       if (wanted.kind === 'write' && wanted.repairs !== true) {
         this.doubts++

@@ -9,7 +9,7 @@ import type { Millis, Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import { Coordinator } from './coordinator.js'
 import type { CoordinatorEffect, Operation, Outcome, RingReader, Trouble } from './coordinator.js'
-import { GUARD_LEVEL, MOMENTS_LEVEL } from '../../cluster/record/features.js'
+import { FEATURE_LEVELS, hasFeature } from '../../cluster/record/features.js'
 import { HybridClock, isTooFarAhead, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 import { asking, reading, writing, type Stamps, type RequestSteps } from './steps.js'
 import { Replica } from './replica.js'
@@ -174,7 +174,7 @@ export abstract class Plane<Caller, Effect> {
   /** Whether all replicas can say how late their stamps are. */
   get knowsMoments(): boolean {
     const { ring } = this
-    return ring.rule === undefined && (ring.record?.features ?? 0) >= MOMENTS_LEVEL
+    return ring.rule === undefined && hasFeature(ring.record?.features ?? 0, 'timestampReads')
   }
 
   /** Whether this node as a replica lets a request through to its store now. */
@@ -335,7 +335,9 @@ export abstract class Plane<Caller, Effect> {
   ): StartedRequest<Effect> {
     this.now = now
     const operation = ++this.serial
-    const isKnown = fence === null || (this.ring.record?.features ?? GUARD_LEVEL) >= GUARD_LEVEL
+    const isKnown =
+      fence === null ||
+      hasFeature(this.ring.record?.features ?? FEATURE_LEVELS.rowFencing, 'rowFencing')
     if (isKnown) this.go(operation, steps, client, steps.next())
     else this.effects.push({ kind: 'done', operation, outcome: this.failed('level') })
     return { operation, effects: this.drain() }

@@ -11,7 +11,7 @@
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
-import { MOMENTS_LEVEL, REPAIR_LEVEL } from '../../cluster/record/features.js'
+import { hasFeature } from '../../cluster/record/features.js'
 import type { RingRecord } from '../../cluster/record/record.js'
 import type { Origin, WriteResult } from '../store/write-rules.js'
 import { rule, type Ruling } from './fence.js'
@@ -198,7 +198,7 @@ export class Replica<Caller> {
 
   /**
    * The answer to a new write that a version of the row hides, whose clock was ahead: the write needs a later stamp.
-   * Undefined if the version is only newer. From MOMENTS_LEVEL on it always is, for coordinators ask before they stamp.
+   * Undefined if the version is only newer. From level 4 on it always is, for coordinators ask before they stamp.
    */
   private hidden(ticket: Ticket, held: Uint8Array): Answer | undefined {
     const { request, under } = this.busy.get(ticket) ?? {}
@@ -207,7 +207,7 @@ export class Replica<Caller> {
     const upTo = millisIn(held)
     const isNewer = upTo <= millisIn(ask.entry.value) + LONGEST
     const level = under?.features ?? 0
-    const isJudged = level >= REPAIR_LEVEL && level < MOMENTS_LEVEL
+    const isJudged = hasFeature(level, 'repair') && !hasFeature(level, 'timestampReads')
     return isNewer || !isJudged ? undefined : { kind: 'late', upTo }
   }
 

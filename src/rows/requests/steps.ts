@@ -90,7 +90,7 @@ export function* writing(
     entry = stamps.stamped(said.latest, false)
     if (said.latest.millis < LAST_MOMENT.millis) latest = said.latest
   }
-  // Below MOMENTS_LEVEL replicas refuse a write as late if another one has followed it after a minute.
+  // Below level 4 replicas refuse a write as late if another one has followed it after a minute.
   let isRead = !knowsMoments && repeats && fence === null
   let isReady = knowsMoments || (fence === null && !repeats)
   let follows = fence !== null

@@ -2,7 +2,7 @@
 import { advise, type AdvisedStep } from '../../../src/base/advice.js'
 import { expect, jest, test } from '@jest/globals'
 import { readSteps } from '../../../src/base/steps-text.js'
-import { STEPS_LEVEL } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { known } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { OwnFindings } from '../../../src/agent/health/own-findings.js'
@@ -115,8 +115,10 @@ test('steps are told as values once all agents of the ring read them, and as tex
   ]
   const found = { code: 'node.outside', grave: false, what: '', ...advise(...steps) } as const
   const read = (features: number) => told(known(findingsFactBytes([found], features), 'bytes'))
-  expect(read(STEPS_LEVEL)).toMatchObject([{ next: found.next, steps }])
-  expect(read(STEPS_LEVEL - 1)).toMatchObject([{ next: found.next, steps: [{ do: 'mend' }] }])
+  expect(read(FEATURE_LEVELS.findingSteps)).toMatchObject([{ next: found.next, steps }])
+  expect(read(FEATURE_LEVELS.findingSteps - 1)).toMatchObject([
+    { next: found.next, steps: [{ do: 'mend' }] },
+  ])
 })
 
 test.each([

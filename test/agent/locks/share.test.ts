@@ -3,7 +3,7 @@ import { expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { known } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
-import { EVEN_PARTS_LEVEL } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { ENDING } from '../../../src/cluster/locks/times.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { forward } from '../../../src/agent/locks/shared-group.js'
@@ -50,12 +50,12 @@ test('who joins takes over what is to be its own, and no part ever has two owner
 
 test('an upgrade of the ring hands parts over, one agent after the other hearing of it', async () => {
   const town = new Town()
-  town.features = EVEN_PARTS_LEVEL - 1
+  town.features = FEATURE_LEVELS.evenShards - 1
   const all = [join(town, 'a'), join(town, 'b'), join(town, 'c')]
   await until(() => isWhole(...all))
   const before = all.map(({ own }) => own.length)
   expect(Math.max(...before)).toBeGreaterThan(86)
-  town.features = EVEN_PARTS_LEVEL
+  town.features = FEATURE_LEVELS.evenShards
   for (const hostId of ['a', 'b', 'c']) {
     town.tell('ring.changed', {}, hostId)
     await new Promise((resolve) => setTimeout(resolve, 5))

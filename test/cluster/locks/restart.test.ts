@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { disturb } from '../../../simulations/disturbance.js'
 import { known } from '../../../src/base/assert.js'
 import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
-import { EPHEMERAL_LEVEL } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Stage, TTL } from './stage.js'
 
 test('once a voter that has started is quiet no more, another one may stop', () => {
@@ -113,7 +113,7 @@ test('where voters of an earlier release may follow, tokens after a recovery sta
   const { world } = stage
   world.committees.beginAnew(world.idsOf(['n1']))
   world.drive(stage.host('n1'), ({ locks }, now) => {
-    locks.seat(world.committees.newest, EPHEMERAL_LEVEL - 1, now, '0')
+    locks.seat(world.committees.newest, FEATURE_LEVELS.ephemeralMembers - 1, now, '0')
     return locks.turn(now)
   })
   world.run(60_000)

@@ -10,7 +10,7 @@ import {
   sharesBytes,
 } from '../../../src/cluster/locks/sharing.js'
 import { initialTokens, readTokens } from '../../../src/cluster/initial-tokens.js'
-import { EVEN_PARTS_LEVEL } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { compareTokens, formatToken, tokenOf, type Token } from '../../../src/ring/token.js'
 import { anyClaims } from '../../ring/arbitrary.js'
@@ -23,7 +23,7 @@ function idsOf(
   ring: Ring,
   parts: number,
   takesPart: (id: string) => boolean,
-  features = EVEN_PARTS_LEVEL,
+  features = FEATURE_LEVELS.evenShards,
 ): string[] {
   const owners = ownersOfParts(ring, parts, features, ({ id }) => takesPart(id))
   return Array.from(owners, (owner) => ring.members[owner]?.id ?? 'nobody')
@@ -44,7 +44,7 @@ test('below its level a part goes to the first participant clockwise from its be
       const ring = Ring.of(claims)
       const takes = (id: string): boolean => chosen(id)
       const byHand = Array.from({ length: parts }, (_, part) => walked(ring, part, parts, takes))
-      expect(idsOf(ring, parts, takes, EVEN_PARTS_LEVEL - 1)).toEqual(byHand)
+      expect(idsOf(ring, parts, takes, FEATURE_LEVELS.evenShards - 1)).toEqual(byHand)
     }),
   )
 })
@@ -92,7 +92,7 @@ test('evenly spaced tokens do not line up with the parts', () => {
   })
   const ring = Ring.of(claims)
   const everybody = (): boolean => true
-  const earlier = idsOf(ring, 16, everybody, EVEN_PARTS_LEVEL - 1)
+  const earlier = idsOf(ring, 16, everybody, FEATURE_LEVELS.evenShards - 1)
   expect(countsOf(earlier, ids)).toEqual([16, 0, 0])
   expect(countsOf(idsOf(ring, 16, everybody), ids).sort()).toEqual([5, 5, 6])
   expect(countsOf(idsOf(ring, 64, everybody), ids).sort()).toEqual([21, 21, 22])
@@ -120,7 +120,7 @@ test('a node with twice the tokens gets twice the parts, and nodes that do not t
   expect(idsOf(wider, 256, (id) => ids.includes(id))).toEqual(owners)
 })
 
-test.each([EVEN_PARTS_LEVEL - 1, EVEN_PARTS_LEVEL])(
+test.each([FEATURE_LEVELS.evenShards - 1, FEATURE_LEVELS.evenShards])(
   'at level %i nobody owns a part where nobody takes part',
   (level) => {
     expect([...ownersOfParts(Ring.of([]), 2, level, () => true)]).toEqual([NOBODY, NOBODY])

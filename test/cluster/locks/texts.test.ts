@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 import { known } from '../../../src/base/assert.js'
 import type { TextCommand } from '../../../src/cluster/locks/lock-event.js'
 import { CHANGES_MAX, TEXT_BYTES, TEXT_MARK } from '../../../src/cluster/locks/lock.js'
-import { TEXTS_LEVEL } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/cluster/node.js'
 import { founded } from '../../world/ring-story.js'
 import { nth } from '../../world/story.js'
@@ -169,7 +169,14 @@ test('a ring with an earlier program among its nodes is asked for no text, and n
   const { world, hosts } = founded(3, {
     seed: 3,
     make: (options, now, { name }) =>
-      new Node({ ...options, features: name === 'n2' ? TEXTS_LEVEL - 1 : TEXTS_LEVEL }, now),
+      new Node(
+        {
+          ...options,
+          features:
+            name === 'n2' ? FEATURE_LEVELS.valueRegisters - 1 : FEATURE_LEVELS.valueRegisters,
+        },
+        now,
+      ),
   })
   const first = nth(hosts, 0)
   const said = first.node?.command(
