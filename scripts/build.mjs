@@ -9,6 +9,7 @@ import { rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { agentOptions, commandOptions, commandsOptions } from './bundle.mjs'
+import { readCommit } from './commit.mjs'
 import { install } from './install.mjs'
 import { licencesOf } from './licences.mjs'
 import { buildPages } from './page.mjs'
@@ -32,7 +33,7 @@ const HOUR = 3_600_000
  * @returns {Promise<boolean>} whether all went well
  */
 export async function build(parts) {
-  const hash = digest(inputs.map((name) => join(root, name)))
+  const hash = `${digest(inputs.map((name) => join(root, name)))} ${readCommit() ?? ''}`
   const done = await Promise.all([
     once('bundle', hash, buildBundle, () => built().filter((path) => !isOfLibrary(path))),
     !parts.library || once('library', hash, buildLibrary, () => built().filter(isOfLibrary)),
@@ -84,7 +85,15 @@ async function buildLibrary() {
   if (!done.ok || !existsSync(join(dist, 'index.js')) || !existsSync(join(dist, 'index.d.ts')))
     return false
   await documentSettings()
+  embedCommit()
   return true
+}
+
+/** Defines in the library the global that esbuild defines in the command. */
+function embedCommit() {
+  const path = join(dist, 'agent/system/release.js')
+  const definition = `const MURMUR_COMMIT = ${JSON.stringify(readCommit())};`
+  replace(path, `${definition}\n${readFileSync(path, 'utf8')}`)
 }
 
 /** An editor shows for each setting what its declaration says: a type has comments, and no values. */

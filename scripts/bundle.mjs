@@ -1,5 +1,6 @@
 /** How the command is bundled: in chunks, and so that a late import means what it means to Node. */
 import { join } from 'node:path'
+import { readCommit } from './commit.mjs'
 import { manifest } from './node-version.mjs'
 import { root } from './run.mjs'
 
@@ -37,7 +38,10 @@ export function bundleOptions(entry, threads = {}) {
     sourcesContent: false,
     write: false,
     logLevel: 'warning',
-    define: { MURMUR_VERSION: JSON.stringify(manifest.version) },
+    define: {
+      MURMUR_VERSION: JSON.stringify(manifest.version),
+      MURMUR_COMMIT: JSON.stringify(readCommit()),
+    },
     // CommonJS dependencies call `require`, which a module does not have.
     banner: {
       js: [

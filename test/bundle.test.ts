@@ -5,6 +5,7 @@ import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { agentOptions, bundleOptions } from '../scripts/bundle.mjs'
+import { readCommit } from '../scripts/commit.mjs'
 import { manifest } from '../scripts/node-version.mjs'
 import { PATIENCE } from './until.js'
 
@@ -60,6 +61,11 @@ describe('the bundle', () => {
     expect(readFileSync('dist/murmur.js', 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/)
     const { stdout } = run('dist/murmur.js', '--version')
     expect(stdout).toContain(manifest.version)
+  })
+
+  test('reports the commit from which it was built', () => {
+    const { stdout } = run('dist/murmur.js', 'version', '--json')
+    expect(JSON.parse(stdout)).toMatchObject({ version: manifest.version, commit: readCommit() })
   })
 
   test('tells whoever has an old Node before it loads anything else', () => {

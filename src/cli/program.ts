@@ -3,7 +3,7 @@
  * so that no command waits for the code of others.
  */
 import type { Command } from 'commander'
-import { release } from '../agent/system/release.js'
+import { getLocalBuild } from '../agent/system/release.js'
 import { accessCommand } from './access-command.js'
 import { agentCommand } from './agent-command.js'
 import { bareProgram } from './bare-program.js'
@@ -77,11 +77,15 @@ export function buildProgram(context: CommandContext): Command {
 function otherCommands(program: Command, context: CommandContext): void {
   program
     .command('version')
-    .description('print the version')
-    .option('--json', 'as JSON: { version, node }')
+    .description('print the version, the commit and the highest supported feature level')
+    .option('--json', 'print JSON: { version, commit, featureLevel, node }')
     .action((options: { json?: true }) => {
-      const json = { version: release(), node: process.version }
-      context.out.write(`${options.json ? JSON.stringify(json) : release()}\n`)
+      const build = getLocalBuild()
+      const json = { ...build, node: process.version }
+      context.out.write(`${options.json ? JSON.stringify(json) : build.version}\n`)
+      // Scripts read stdout as the bare version number, so the details go to stderr.
+      const details = `commit ${build.commit ?? 'unknown'}, feature level ${build.featureLevel}\n`
+      if (!options.json) context.err.write(details)
     })
   program
     .command('settings')

@@ -3,7 +3,7 @@
  * fields that are not known here pass unread; the agent describes its API by them.
  */
 import * as v from 'valibot'
-import { count, dictionary, liveness, reasons, steps, timestamp } from './parts.js'
+import { build, count, dictionary, liveness, reasons, steps, timestamp } from './parts.js'
 
 const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
 
@@ -31,6 +31,7 @@ const node = v.looseObject({
   services: v.optional(
     v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
   ),
+  build: v.nullish(build),
   since: v.nullish(v.string()),
   api: v.nullish(v.string()),
 })
@@ -170,6 +171,7 @@ const info = v.looseObject({
   ownKeys: v.optional(v.boolean()),
   pid: count,
   release: v.string(),
+  build: v.optional(build),
   /** The version of Node. */
   node: v.optional(v.string()),
 })

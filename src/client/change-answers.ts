@@ -1,6 +1,6 @@
 /** The shapes of answers about changes, checked where they come in. */
 import * as v from 'valibot'
-import { count, liveness, reasons, steps } from './parts.js'
+import { build, count, liveness, reasons, steps } from './parts.js'
 
 const share = v.nullable(v.number())
 
@@ -160,6 +160,10 @@ const cluster = v.looseObject({
   unreachable: v.array(v.string()),
   versions: v.array(
     v.looseObject({ epoch: v.number(), digest: v.string(), nodes: v.array(v.string()) }),
+  ),
+  /** The nodes that run each build. The build is null for nodes that do not report one. */
+  builds: v.optional(
+    v.array(v.looseObject({ build: v.nullable(build), nodes: v.array(v.string()) })),
   ),
   features: v.number(),
   generation: v.number(),

@@ -50,3 +50,10 @@ export function dictionary<Key extends v.GenericSchema<string>, Value extends v.
     },
   }
 }
+
+/** The build of an agent: version, git commit and the highest feature level that it supports. */
+export const build = v.object({
+  version: v.string(),
+  commit: v.nullable(v.string()),
+  featureLevel: count,
+})

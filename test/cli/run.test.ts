@@ -4,6 +4,7 @@
  */
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { FEATURES } from '../../src/cluster/record/features.js'
 import { run } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld, clusterStatus, id, json, nodeStatus, withServer } from './fake-world.js'
@@ -365,14 +366,17 @@ describe('help and version', () => {
     expect(long.out).toContain('--probe-period <ms>')
   })
 
-  test('version', async () => {
-    const { code, out } = await call(['version'])
+  test('version prints the bare version on stdout and the feature level on stderr', async () => {
+    const { code, out, err } = await call(['version'])
     expect(code).toBe(0)
     expect(out).toMatch(/^\d+\.\d+\.\d+\n$/)
     expect(JSON.parse((await call(['version', '--json'])).out)).toEqual({
       version: out.trim(),
+      commit: null,
+      featureLevel: FEATURES,
       node: process.version,
     })
+    expect(err).toContain(String(FEATURES))
     expect((await call(['--version'])).out).toBe(out)
   })
 })

@@ -17,7 +17,7 @@ image_with "packages-$suite" "host-$suite" 'apt-get install python3-venv rpm'
 hosts "packages-$suite" --systemd always
 within 60 on_all 'systemctl is-system-running' >/dev/null
 in=/release check 'the .deb' on 1 "$(said docs/install.md 'dpkg --install')"
-in=/release check 'the archive' on 2 "$(said docs/install.md 'tar -xzf murmur-0.1.0-linux-x64.tar'); $(said docs/install.md 'ln -sf /opt/murmur-0.1.0-linux-x64/')"
+in=/release check 'the archive' on 2 "$(said docs/install.md 'tar -xzf murmur-0.2.0-linux-x64.tar'); $(said docs/install.md 'ln -sf /opt/murmur-0.2.0-linux-x64/')"
 in=/release check 'the wheel' on 3 "$(said docs/install.md 'python3 -m venv'); $(said docs/install.md '/opt/murmuration/bin/pip')
   $(said docs/install.md 'ln -s /opt/murmuration')"
 by_code() {
@@ -31,7 +31,7 @@ check 'three agents by the line that the first one shows' by_code
 by_hand() {
   local unit
   unit="$(said docs/install.md 'useradd'); $(said docs/install.md 'install -D -m 644'); $(said docs/install.md 'install -m 644')"
-  in=/opt/murmur-0.1.0-linux-x64/share on 2 "$unit" || return
+  in=/opt/murmur-0.2.0-linux-x64/share on 2 "$unit" || return
   in=/opt/murmuration/share/murmuration on 3 "$unit" || return
   on 1 "$(said docs/install.md 'murmur cluster code --first')" || return
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done

@@ -20,7 +20,7 @@ upgrade() { # RACKS FLAGS...
   racks $1
   shift
   "$method/cluster.sh" run helm upgrade orders "${CHART:-$CHECKOUT/deploy/helm}" --values "$folder/racks.yaml" --timeout 10m \
-    --set secret=orders-keys,image=$image:0.1.1,patience=30 "$@"
+    --set secret=orders-keys,image=$image:0.2.1,patience=30 "$@"
 }
 ready() { # SECONDS: all pods run, as they are to run now
   local set
@@ -68,8 +68,8 @@ begin() {
   "$method/cluster.sh" up >/dev/null
   kube label namespace default pod-security.kubernetes.io/warn=restricted >/dev/null
   kube label node node1 zone-{a,b,c}=here >/dev/null
-  for tag in 0.1.0 0.1.1; do
-    podman tag localhost/murmur:0.1.0 "$image:$tag"
+  for tag in 0.2.0 0.2.1; do
+    podman tag localhost/murmur:0.2.0 "$image:$tag"
     "$method/cluster.sh" load "$image:$tag" >/dev/null
   done
   racks a=2 b=1
@@ -91,7 +91,7 @@ spec:
   terminationGracePeriodSeconds: 1
   containers:
     - name: client
-      image: $image:0.1.0
+      image: $image:0.2.0
       command: [node, /etc/client/client.mjs]
       volumeMounts: [{ name: code, mountPath: /etc/client }, { name: secret, mountPath: /etc/murmur/secret }]
   volumes: [{ name: code, configMap: { name: client } }, { name: secret, secret: { secretName: orders-keys } }]
@@ -101,7 +101,7 @@ END
 
 changes() {
   check 'a new image: one pod at a time, and no request fails' unharmed in_turn typed "$(said docs/kubernetes.md 'helm upgrade orders')"
-  check 'all pods have it when Helm ends' eval "[ \$(kube get pods -o wide -o jsonpath='{..spec.containers[*].image}' | grep -o 0.1.1 | wc -l) = 3 ]"
+  check 'all pods have it when Helm ends' eval "[ \$(kube get pods -o wide -o jsonpath='{..spec.containers[*].image}' | grep -o 0.2.1 | wc -l) = 3 ]"
   one_pod() { kube delete pod orders-a-1 && ready 120; }
   check 'a pod that is deleted comes back, and no request fails' unharmed one_pod
 }
@@ -130,7 +130,7 @@ back() {
   check 'a rollback corrects it too' unharmed rolled_back
   from_released() {
     git -C "$CHECKOUT" archive --prefix released/ 1ad6ef40:deploy/helm | tar -xf - -C "$folder" &&
-      CHART=$folder/released upgrade 'a=2 b=1' --set image=$image:0.1.0 && ready 300 &&
+      CHART=$folder/released upgrade 'a=2 b=1' --set image=$image:0.2.0 && ready 300 &&
       in_turn typed "$(said docs/kubernetes.md 'helm upgrade orders')"
   }
   check 'a release of the earlier chart is upgraded one pod at a time' unharmed from_released

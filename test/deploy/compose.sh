@@ -26,7 +26,7 @@ within 10 test -S "$WORK/podman.sock"
 # podman has systemd run the health checks at their times. Where there is none, this does.
 (while sleep 5; do for each in $(podman ps --quiet); do podman healthcheck run "$each" || true; done; done) >"$WORK/checks.log" 2>&1 &
 checks=$!
-podman tag localhost/murmur:0.1.0 docker.io/library/murmur
+podman tag localhost/murmur:0.2.0 docker.io/library/murmur
 from=$SECONDS
 check 'it starts, and its agents get ready' eval "$(said docs/kubernetes.md 'docker compose --file deploy/compose.yaml up')"
 echo "after $((SECONDS - from)) s"

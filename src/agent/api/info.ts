@@ -3,6 +3,7 @@ import { known } from '../../base/assert.js'
 import { loadIn } from '../../cluster/changes/load-fact.js'
 import { bannedIn } from '../../cluster/record/record.js'
 import { sayBanned } from '../../cluster/reports/start-flags.js'
+import { getLocalBuild } from '../system/release.js'
 import type { ApiSources } from './sources.js'
 
 export function infoOf(sources: ApiSources) {
@@ -34,6 +35,7 @@ export function infoOf(sources: ApiSources) {
     ownKeys: sources.ownKeys ?? false,
     pid: process.pid,
     release: sources.release,
+    build: getLocalBuild(),
     node: process.version,
   }
 }

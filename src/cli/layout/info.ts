@@ -2,6 +2,7 @@
  * `info` as nodetool prints it, without what does not exist here, and at the end what nodetool does
  * not know.
  */
+import { formatBuild } from '../../cluster/reports/build-info.js'
 import type { Info } from '../../client/answers.js'
 import { loadText } from './status.js'
 
@@ -32,7 +33,7 @@ export function infoLines(info: Info, tokens?: readonly string[]): string[] {
     ['Local health', info.health === 0 ? '0 (well)' : `${info.health} (it distrusts itself)`],
     ['Members', `${up} up, ${suspect} suspect, ${down} down`],
     ['Process', String(info.pid)],
-    ['Release', info.release],
+    ['Release', info.build === undefined ? info.release : formatBuild(info.build)],
   ]
   return rows.map(([name, value]) => `${name.padEnd(23)}: ${value}`)
 }

@@ -12,6 +12,7 @@ import { simple } from '../../ring/replication.js'
 import { placementIn, type Keyspace } from '../keyspace.js'
 import { loadIn } from '../changes/load-fact.js'
 import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../record/record.js'
+import { findBuild, type BuildInfo } from './build-info.js'
 import { knownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { servicesOf, type ServiceInstance } from './service-facts.js'
@@ -43,6 +44,8 @@ export interface NodeStatus {
   readonly owns: number | null
   /** Tags that operators gave the node; absent in the answers of agents that are too old for tags. */
   readonly tags?: Readonly<Record<string, string>> | undefined
+  /** The build that the node runs; null if it is unknown, as for agents of version 0.1.0. */
+  readonly build?: BuildInfo | null | undefined
   /** What runs beside its agent; absent where nothing does. */
   readonly services?: readonly Pick<ServiceInstance, 'name' | 'state'>[] | undefined
 }
@@ -130,6 +133,7 @@ function nodeOf(
     tokens: record === undefined ? member.tokenCount : (placed?.tokens.length ?? 0),
     owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
     tags: tagsIn(member),
+    build: findBuild(member),
     ...servicesBeside(member),
   }
 }

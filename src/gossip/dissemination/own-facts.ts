@@ -20,6 +20,7 @@ const SHOWN = [
   'apiAddress',
   'apiScheme',
   'ownProgram',
+  'murmur.build',
   ...['services', 'services.unwell'],
 ] as const
 const OF_ENCRYPTION = ['encryption', 'encryption.next', 'key.offer'] as const
