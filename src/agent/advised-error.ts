@@ -1,8 +1,9 @@
 /** What a program is told where a lock, a group or another copy is not to be had: the ordinary course of things, with the next step. */
+import type { MessageText } from '../base/message.js'
 
 /** For each code, whether waiting helps, and the next step. */
 export type AdviceByCode<Code extends string> = Readonly<
-  Record<Code, readonly [waiting: boolean, next: string]>
+  Record<Code, readonly [waiting: boolean, next: MessageText]>
 >
 
 /** An error of the ordinary course of things: it says what to do, and whether waiting helps. */
@@ -16,15 +17,15 @@ export abstract class AdvisedError<Code extends string> extends Error {
   /** @param next what to do, where it is not the usual step for that code */
   constructor(
     code: Code,
-    message: string,
+    message: MessageText,
     advice: AdviceByCode<Code>,
     cause?: unknown,
-    next: string = advice[code][1],
+    next: MessageText = advice[code][1],
   ) {
-    super(message, { cause })
+    super(String(message), { cause })
     this.code = code
     const [waiting] = advice[code]
     this.waiting = waiting
-    this.next = next
+    this.next = String(next)
   }
 }

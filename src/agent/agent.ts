@@ -33,11 +33,12 @@ import { openWithReleasedNames, type Misread } from './disk/released-names.js'
 import { belongsTo, checkFounder, memberBeside } from './joining/lone-founder.js'
 import { atFreePort, inFreeDirectory, isUnplaced, meetNeighbours } from './joining/neighbours.js'
 import type { Neighbourhood } from './joining/neighbours.js'
-import { logOf, silentLog } from './events/log.js'
+import type { MessageText } from '../base/message.js'
+import { logMessage, logOf, withStyle, silentLog } from './events/log.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
 import { keepHealthFile } from './process/health-file.js'
 import { checkOpenApi, isBeyondLoopback, isOpenApi } from './health/open-api.js'
-import { errorInWordsOf, inWordsOf, isGiven } from './configuration/origins.js'
+import { errorInWordsOf, inWordsOf, isGiven, styleOf } from './configuration/origins.js'
 import { checkRingPlace, nameOf } from './configuration/ring-place.js'
 import type { Recorder } from './recording/recorder.js'
 import { checkRows, isMarked } from './disk/rows-directory.js'
@@ -116,9 +117,9 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
   const { resolver = systemResolver, misread = {} } = options
   const shared = options.log === undefined ? silentLog : logOf(options.log)
   const speaker = await speakerOf(asked)
-  const log = shared.child?.(speaker) ?? shared
+  const log = withStyle(shared.child?.(speaker) ?? shared, styleOf(asked.origins))
   if (options.server !== undefined) checkServer(options.server)
-  const warn = (text: string): void => log.say('warn', text)
+  const warn = (text: MessageText): void => logMessage(log, 'warn', text)
   // Undone last first when a later step fails; one entry a step.
   const undo: (() => Promise<void> | void)[] = []
   let hasStarted = false

@@ -2,7 +2,8 @@
  * An operator's mistake, or the world's: a stable code, one sentence that says what failed and why,
  * and what to do next. Bugs are assertions and junk is a value; neither of them comes here.
  */
-import { advise, sayAll, type Advice, type AdvisedStep } from '../base/advice.js'
+import { advise, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
+import { Message, type MessageText } from '../base/message.js'
 
 /** What an operator can mend: thrown, and told with the next step. */
 export class OperatorError extends Error {
@@ -13,17 +14,31 @@ export class OperatorError extends Error {
   readonly next: string
   /** The same as values; bounded: advice has a few steps. */
   readonly steps: readonly AdvisedStep[]
+  /** `message` and `next` before rendering, for outputs that have their own style. */
+  readonly unrendered: { readonly message: MessageText; readonly next: MessageText }
 
   constructor(
     code: string,
-    message: string,
-    advice: string | readonly AdvisedStep[] | Advice,
+    message: MessageText,
+    advice: MessageText | readonly AdvisedStep[] | Advice,
     cause?: unknown,
   ) {
-    super(message, { cause })
+    super(String(message), { cause })
     this.code = code
-    if (typeof advice === 'string') [this.next, this.steps] = [advice, advise(advice).steps]
-    else if ('next' in advice) [this.next, this.steps] = [advice.next, advice.steps]
-    else [this.next, this.steps] = [sayAll(advice), advice]
+    const [next, steps] = resolveAdvice(advice)
+    this.next = String(next)
+    this.steps = steps
+    this.unrendered = { message, next }
+    // Applications log errors with all their enumerable fields.
+    Object.defineProperty(this, 'unrendered', { enumerable: false })
   }
+}
+
+function resolveAdvice(
+  advice: MessageText | readonly AdvisedStep[] | Advice,
+): [next: MessageText, steps: readonly AdvisedStep[]] {
+  if (typeof advice === 'string' || advice instanceof Message) return [advice, advise(advice).steps]
+  if (!('next' in advice)) return [describeSteps(advice), advice]
+  const described = describeSteps(advice.steps)
+  return [described.text === advice.next ? described : advice.next, advice.steps]
 }

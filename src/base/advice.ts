@@ -4,6 +4,17 @@
  * nothing; one that gives something up comes after it, with the case in which it is due.
  */
 import { listed } from './listed.js'
+import {
+  command,
+  joinMessages,
+  Message,
+  msg,
+  remoteCommand,
+  setting,
+  toMessage,
+  type MessagePart,
+  type MessageText,
+} from './message.js'
 import { sentence } from './sentence.js'
 import { shellWord } from './shell-word.js'
 
@@ -42,7 +53,13 @@ export type AdvisedAction =
       readonly halts?: true
     }
   /** Does something by hand that no command of murmur does, in the words of whoever knows it. */
-  | { readonly do: 'mend'; readonly how: string; readonly on?: string }
+  | {
+      readonly do: 'mend'
+      readonly how: string
+      /** `how` with its commands and settings as values. Absent if it contains none. */
+      readonly parts?: readonly MessagePart[]
+      readonly on?: string
+    }
 
 /** What a new agent has to be told, where that is not the default. */
 interface StartFlags {
@@ -85,7 +102,7 @@ export type AdvisedStep = AdvisedAction & {
 
 /** What stands for a folder that the operator chooses. */
 const EMPTY = 'EMPTY-DIR'
-const CODE = ', with the CODE that `murmur cluster code` shows on another host'
+const CODE = msg`, with the CODE that ${remoteCommand('cluster code')} shows on another host`
 
 /** The steps of a report, and the same as one text, for answers that have it as `next`. */
 export interface Advice {
@@ -94,11 +111,18 @@ export interface Advice {
 }
 
 /** @param given a text asks for handiwork; '' for nothing */
-export function advise(...given: readonly (AdvisedStep | string)[]): Advice {
+export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice {
   const steps = given
     .filter((step) => step !== '')
-    .map((step): AdvisedStep => (typeof step === 'string' ? { do: 'mend', how: step } : step))
+    .map((step) => (typeof step === 'string' || step instanceof Message ? manualStep(step) : step))
   return { next: sayAll(steps), steps }
+}
+
+/** A step that the operator carries out by hand, following the text. */
+export function manualStep(text: MessageText): Extract<AdvisedAction, { do: 'mend' }> {
+  const { parts } = toMessage(text)
+  const isPlain = parts.every((part) => typeof part === 'string')
+  return { do: 'mend', how: String(text), ...(!isPlain && { parts }) }
 }
 
 /** Why something cannot be, and what helps. */
@@ -119,21 +143,31 @@ export function toldStep(step: AdvisedStep): AdvisedStep & { readonly says: stri
 }
 
 export function sayAll(steps: readonly AdvisedStep[]): string {
-  return steps.map(say).join(' ')
+  return describeSteps(steps).text
+}
+
+export function describeSteps(steps: readonly AdvisedStep[]): Message {
+  return joinMessages(steps.map(describeStep))
 }
 
 /** One step as one sentence. */
 export function say(step: AdvisedStep): string {
+  return describeStep(step).text
+}
+
+/** One step as one sentence, with its commands and settings as values. */
+export function describeStep(step: AdvisedStep): Message {
   const { when, why, loses } = step
   const cases = [when && CASES[when], why, loses && 'as a last resort'].filter(
     (each) => each !== undefined,
   )
-  const told = [...cases, sayAction(step)].join(', ')
+  const told = joinMessages([...cases, sayAction(step)], ', ')
   const cost =
     loses && `: data that only ${loses.length === 1 ? `${loses[0]} has` : 'they have'} is lost`
   // Handiwork is told in the words of others, which may begin with a name.
   const begun = step.do === 'mend' && cases.length === 0 ? told : capital(told)
-  return sentence(`${begun}${cost ?? ''}`)
+  const whole = msg`${begun}${cost ?? ''}`
+  return sentence(whole.text) === whole.text ? whole : msg`${whole}.`
 }
 
 /** The command of a step as words; undefined where it is none of murmur. */
@@ -150,12 +184,19 @@ export function commandOf(step: AdvisedAction): readonly string[] | undefined {
   }
 }
 
-function capital(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}`
+function capital({ parts: [first = '', ...rest] }: Message): Message {
+  if (typeof first !== 'string') return new Message([first, ...rest])
+  return new Message([first.charAt(0).toUpperCase(), first.slice(1), ...rest])
 }
 
-function sayAction(step: AdvisedAction): string {
-  const command = `\`${(commandOf(step) ?? []).map(shellWord).join(' ')}\``
+function describeCommand(step: AdvisedAction): MessageText {
+  const [program = '', ...args] = commandOf(step) ?? []
+  if (program !== 'murmur') return `\`${[program, ...args].map(shellWord).join(' ')}\``
+  return 'on' in step ? remoteCommand('', ...args) : command('', ...args)
+}
+
+function sayAction(step: AdvisedAction): MessageText {
+  const line = describeCommand(step)
   switch (step.do) {
     case 'start':
       return step.at === undefined
@@ -164,11 +205,11 @@ function sayAction(step: AdvisedAction): string {
     case 'stop':
       return `stop ${step.node}`
     case 'replace':
-      return `start a new agent in its place: ${command}${step.seeds ? '' : CODE}`
+      return msg`start a new agent in its place: ${line}${step.seeds ? '' : CODE}`
     case 'join':
-      return `start it as a new node, without --new: ${command}${step.seeds ? '' : CODE}`
+      return msg`start it as a new node, without ${setting('new')}: ${line}${step.seeds ? '' : CODE}`
     case 'run':
-      return `run ${command}${at(step.on)}`
+      return msg`run ${line}${at(step.on)}`
     case 'wait':
       return `wait: ${step.for}`
     case 'keep':
@@ -176,18 +217,16 @@ function sayAction(step: AdvisedAction): string {
     case 'copy keyring':
       return `copy the keyring file of ${step.from} to ${listed(step.to)}${step.isFirst ? ', and name it there with --keyring' : ''}`
     case 'reconnect':
-      return (
-        'do not give it up: kill and start it if `murmur info` on its host gets no answer, else mend the network or the ' +
-        'keyring between its host and this one'
-      )
+      return msg`do not give it up: kill and start it if ${remoteCommand('info')} on its host gets no
+        answer, else mend the network or the keyring between its host and this one`
     case 'read':
       return `follow ${step.section} in the runbook`
     case 'restart': {
       const flags = step.flags === undefined ? '' : ` with ${step.flags.map(shellWord).join(' ')}`
-      return `restart ${step.node}${flags}${step.halts ? ': requests fail until it is back' : ', once `murmur drain --check` on its host says that it may stop'}`
+      return msg`restart ${step.node}${flags}${step.halts ? ': requests fail until it is back' : msg`, once ${remoteCommand('drain --check')} on its host says that it may stop`}`
     }
     case 'mend':
-      return `${step.how}${at(step.on)}`
+      return msg`${new Message(step.parts ?? [step.how])}${at(step.on)}`
   }
 }
 

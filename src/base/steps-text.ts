@@ -3,7 +3,8 @@ import { CASES, type AdvisedStep } from './advice.js'
 import { parsedJson } from './json.js'
 
 export function stepsText(steps: readonly AdvisedStep[]): string {
-  return JSON.stringify(steps)
+  // Released agents reject a step with a field that they do not know.
+  return JSON.stringify(steps, (key, value: unknown) => (key === 'parts' ? undefined : value))
 }
 
 /** @returns undefined for anything else than steps that this program knows */
@@ -44,7 +45,7 @@ const isIn =
   (value: unknown): boolean =>
     typeof value === 'string' && Object.hasOwn(known, value)
 
-const FIELDS: Readonly<Record<Field, (value: unknown) => boolean>> = {
+const FIELDS: Readonly<Record<Exclude<Field, 'parts'>, (value: unknown) => boolean>> = {
   do: isIn(NEEDED),
   when: isIn(CASES),
   ...{ node: isText, at: isText, on: isText, from: isText, for: isText, how: isText },

@@ -4,12 +4,15 @@
  */
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
+import { renderMessage, type MessageStyle, type MessageText } from '../base/message.js'
 import { CommandFailure } from './failure.js'
 
 export interface Output {
   write(text: string): void
   /** The output below this one, where this one adds --api to advised commands: see `exactly`. */
   readonly exact?: Output
+  /** How commands in messages are spelled here: with the `--api` of this invocation, if any. */
+  readonly style?: MessageStyle
   /** Whether this is a terminal. Only there text is coloured and repainted. */
   readonly terminal: boolean
   readonly columns: number
@@ -21,6 +24,11 @@ export interface Output {
 /** An output that changes nothing: for the values of users, and for lines that are fitted to a terminal already. */
 export function exactly(output: Output): Output {
   return output.exact ?? output
+}
+
+/** Prints a message, which may contain commands, and a line break. */
+export function printLine(output: Output, text: MessageText): void {
+  output.write(`${renderMessage(text, output.style)}\n`)
 }
 
 export interface CommandContext {

@@ -1,8 +1,9 @@
 /** How one call of the command ends: with an exit code, and one sentence on stderr where it failed. */
 import { CommanderError } from 'commander'
+import { joinMessages, msg, type MessageText } from '../base/message.js'
 import { OperatorError } from '../agent/failure.js'
 import { AgentAbsent, CommandFailure, FAILED, WRONG_USE } from './failure.js'
-import type { CommandContext } from './command-context.js'
+import { printLine, type CommandContext } from './command-context.js'
 
 /** Runs a call to its end, and prints why it failed. Errors that are bugs are thrown on. */
 export async function exitCodeOf(
@@ -14,7 +15,7 @@ export async function exitCodeOf(
     return 0
   } catch (thrown) {
     const { sentence, exitCode } = failureOf(await withRestart(thrown, context))
-    if (sentence !== '') context.err.write(`murmur: ${sentence}\n`)
+    if (sentence !== '') printLine(context.err, msg`murmur: ${sentence}`)
     return exitCode
   }
 }
@@ -33,16 +34,17 @@ async function withRestart(thrown: unknown, context: CommandContext): Promise<un
 }
 
 interface Failure {
-  readonly sentence: string
+  readonly sentence: MessageText
   readonly exitCode: number
 }
 
 /** @throws what no command throws on purpose: a bug */
 function failureOf(thrown: unknown): Failure {
   if (thrown instanceof CommandFailure)
-    return { sentence: thrown.message, exitCode: thrown.exitCode }
+    return { sentence: thrown.unrendered, exitCode: thrown.exitCode }
   if (thrown instanceof OperatorError) {
-    return { sentence: `${thrown.message} ${thrown.next}`.trim(), exitCode: FAILED }
+    const { message, next } = thrown.unrendered
+    return { sentence: joinMessages([message, next]), exitCode: FAILED }
   }
   if (thrown instanceof CommanderError) return misuse(thrown)
   throw thrown

@@ -2,6 +2,7 @@
  * How a command ends when it cannot do what it was asked: one sentence that says what failed, why,
  * and what to do next, and an exit code. 1 is a failure, 2 is wrong use.
  */
+import { command, msg, type MessageText } from '../base/message.js'
 
 export const FAILED = 1
 export const WRONG_USE = 2
@@ -12,8 +13,12 @@ export class CommandFailure extends Error {
   /** The code with which an agent refused the request, such as `kv.no-keyspace`; '' where none did. */
   readonly code: string
 
-  constructor(sentence: string, exitCode = FAILED, code = '') {
-    super(sentence)
+  /** `message` before rendering. Use it to include this failure in another message. */
+  readonly unrendered: MessageText
+
+  constructor(sentence: MessageText, exitCode = FAILED, code = '') {
+    super(String(sentence))
+    this.unrendered = sentence
     this.exitCode = exitCode
     this.code = code
   }
@@ -28,16 +33,16 @@ export class AgentAbsent extends CommandFailure {
   constructor(
     url: string,
     what: string,
-    start = 'start one with `murmur agent` or `murmur local up`',
+    start: MessageText = msg`start one with ${command('agent')} or ${command('local up')}`,
   ) {
-    super(`${what}: ${start}, or name another with --api HOST:PORT.`)
+    super(msg`${what}: ${start}, or name another with --api HOST:PORT.`)
     this.url = url
     this.what = what
   }
 
   /** The same, where this very agent can be started by a command. */
-  startedBy(command: string): AgentAbsent {
-    return new AgentAbsent(this.url, this.what, `start it with \`${command}\``)
+  startedBy(line: string): AgentAbsent {
+    return new AgentAbsent(this.url, this.what, `start it with \`${line}\``)
   }
 }
 
@@ -45,7 +50,7 @@ export class AgentAbsent extends CommandFailure {
 export class ReservedPort extends CommandFailure {}
 
 /** The command was called wrongly: nothing was tried. */
-export function wrongUse(sentence: string): CommandFailure {
+export function wrongUse(sentence: MessageText): CommandFailure {
   return new CommandFailure(sentence, WRONG_USE)
 }
 

@@ -3,6 +3,7 @@
  * about it. An error may quote what it refuses, but does not send a megabyte of it back.
  */
 import { sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
+import { Message, type MessageText } from '../../base/message.js'
 import { HttpAnswer } from './answer.js'
 
 /**
@@ -25,11 +26,12 @@ export interface ErrorBody {
 
 export function errorBody(
   code: string,
-  message: string,
-  next: string | readonly AdvisedStep[],
+  message: MessageText,
+  next: MessageText | readonly AdvisedStep[],
 ): ErrorBody {
-  const said = { code, message: brief(message) }
-  if (typeof next === 'string') return { error: { ...said, next: brief(next) } }
+  const said = { code, message: brief(String(message)) }
+  if (typeof next === 'string' || next instanceof Message)
+    return { error: { ...said, next: brief(String(next)) } }
   return { error: { ...said, next: sayAll(next), steps: next.map(toldStep) } }
 }
 
@@ -47,8 +49,8 @@ function cut(text: string, most: number): string {
 export function refuse(
   status: number,
   code: string,
-  message: string,
-  next: string | readonly AdvisedStep[],
+  message: MessageText,
+  next: MessageText | readonly AdvisedStep[],
 ): HttpAnswer {
   return new HttpAnswer(status, errorBody(code, message, next))
 }
@@ -57,7 +59,10 @@ export function refuse(
  * @param lack what cannot be for that reason
  * @param next what to do, if it is not to found a ring
  */
-export function ringless(lack: string, next: string | readonly AdvisedStep[] = FOUND): HttpAnswer {
+export function ringless(
+  lack: string,
+  next: MessageText | readonly AdvisedStep[] = FOUND,
+): HttpAnswer {
   const message = `This agent belongs to no ring yet, so ${lack}.`
   return refuse(409, 'ring.none', message, next)
 }

@@ -2,7 +2,16 @@
  * Where each setting came from, so that a message names what its reader can change: a flag, a variable, a
  * key of the configuration file, or a key of the object that a program gave.
  */
+import { manualStep } from '../../base/advice.js'
+import {
+  mapText,
+  Message,
+  renderMessage,
+  type MessageStyle,
+  type MessageText,
+} from '../../base/message.js'
 import { flagName } from '../../base/settings.js'
+import { shellWord } from '../../base/shell-word.js'
 import { OperatorError } from '../failure.js'
 
 /** A flag of `murmur agent`, a variable, the file, or the object of a program. */
@@ -38,9 +47,40 @@ const COMMAND = /(`murmur [^`]*`)/
 /** The flags of a command with their values, which may be quoted. */
 const TYPED = /--([a-z][a-z-]*)(?: ('[^']*'|(?!-)\S+))?/g
 
+/** Spells each setting the way the user gave it, or would give it. */
+export function styleOf({ usual, of }: Origins): MessageStyle {
+  return {
+    formatSetting: ({ setting, value }) => {
+      const origin = of[setting] ?? usual
+      if (origin === 'flag') return undefined
+      return written(origin, setting, value === undefined ? undefined : shellWord(value))
+    },
+    // An application does not run the agent command, but passes the same settings as options.
+    formatCommand: ({ command: [name, ...args], remote }) =>
+      usual === 'program' && name === 'agent' && args.length > 0 && !remote
+        ? formatOptions(args)
+        : undefined,
+  }
+}
+
+/** Formats the flags of the agent command as library options. */
+function formatOptions(args: readonly string[]): string {
+  const options = args.flatMap((arg, index) => {
+    if (!arg.startsWith('--')) return []
+    const [key, value = '--'] = [keyOf(arg.slice(2)), args[index + 1]]
+    return value.startsWith('--') ? key : `${key}: ${shellWord(value)}`
+  })
+  return `\`${options.join(', ')}\``
+}
+
 /** The same message in the words of whoever started the agent. */
-export function inWordsOf(origins: Origins, message: string): string {
-  return message
+export function inWordsOf(origins: Origins, text: MessageText): string {
+  const rewritten = mapText(text, (plain) => rewritePlainText(origins, plain))
+  return renderMessage(rewritten, styleOf(origins))
+}
+
+function rewritePlainText(origins: Origins, plain: string): string {
+  return plain
     .split(COMMAND)
     .map((part, i) => (i % 2 === 0 ? renamed(origins, part) : startedBy(origins, part)))
     .join('')
@@ -87,10 +127,16 @@ function quoted(word: string): string {
 export function errorInWordsOf(origins: Origins, error: unknown): unknown {
   if (!(error instanceof OperatorError)) return error
   const { code, cause } = error
-  const [message, next] = [inWordsOf(origins, error.message), inWordsOf(origins, error.next)]
+  const message = inWordsOf(origins, error.unrendered.message)
+  const next = inWordsOf(origins, error.unrendered.next)
   if (message === error.message && next === error.next) return error
   const steps = error.steps.map((step) =>
-    step.do === 'mend' ? { ...step, how: inWordsOf(origins, step.how) } : step,
+    step.do === 'mend' ? renderManualStep(origins, step) : step,
   )
   return new OperatorError(code, message, { next, steps }, cause)
+}
+
+function renderManualStep(origins: Origins, step: ReturnType<typeof manualStep>): typeof step {
+  const { parts = [step.how], ...rest } = step
+  return { ...rest, ...manualStep(inWordsOf(origins, new Message(parts))) }
 }

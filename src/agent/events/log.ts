@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import { toldStep, type AdvisedStep } from '../../base/advice.js'
+import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import { eventText } from './event-text.js'
 import { tell } from './journal.js'
@@ -20,12 +21,37 @@ export interface Log {
   say(level: LogLevel, message: string, steps?: readonly AdvisedStep[]): void
   /** The same log for one agent, whose messages name it: several agents may share a log. One of your own may lack it. */
   child?(speaker: Speaker): Log
+  /** How `logMessage` spells commands and settings. The agent sets it; omit it in your own log. */
+  readonly style?: MessageStyle
   /** How many lines were dropped because their reader was gone or too slow. */
   readonly dropped: number
   /** Has `then` called before the first event after a gap, with the number of events that are missing there. */
   onGap(then: (lines: number) => void): void
   /** Resolves when every line was written, or its reader did not take it in time. */
   close(): Promise<void>
+}
+
+/** Logs a message that may contain commands and settings. */
+export function logMessage(
+  log: Pick<Log, 'say' | 'style'>,
+  level: LogLevel,
+  text: MessageText,
+  steps?: readonly AdvisedStep[],
+): void {
+  log.say(level, renderMessage(text, log.style), steps)
+}
+
+/** Returns a view of `log` with the given style. Several agents may share the log itself. */
+export function withStyle(log: Log, style: MessageStyle): Log {
+  if (log === silentLog) return log
+  return new Proxy(log, {
+    get: (target, key) => {
+      const value: unknown = key === 'style' ? style : Reflect.get(target, key)
+      if (typeof value !== 'function') return value
+      return (...args: unknown[]): unknown => Reflect.apply(value, target, args)
+    },
+    set: (target, key, value) => Reflect.set(target, key, value),
+  })
 }
 
 /** Whom the messages of an agent name, as it is known when they are said. */

@@ -2,6 +2,7 @@
  * Commands that are advised, as they are typed here. Whoever named the agent to ask by --api would otherwise type
  * them at another one, perhaps of another cluster. The outputs of a call see to that, so that no message has to.
  */
+import { formatCommandLine, type MessageStyle } from '../../base/message.js'
 import { shellWord } from '../../base/shell-word.js'
 import { exactly, type CommandContext, type Output } from '../command-context.js'
 
@@ -12,6 +13,17 @@ const APART =
 const NAMED = /^-|(^| )(help|--(api|help|version|))( |$)/
 /** Not one for the agent of another host: advice says so right behind it, as "on the host of n3" or "shows it on another host". */
 const COMMAND = /`murmur ([^`\n]+)`(?!(?: shows(?: it| the CODE)?)? on \w+ hosts?\b)/g
+
+/** Adds `api`, the `--api` of this invocation, to each command that would contact an agent. */
+export function styleFor(api: string | undefined): MessageStyle {
+  return {
+    formatCommand: ({ command, remote }) => {
+      const line = command.join(' ')
+      if (!api || remote || APART.test(line) || NAMED.test(line)) return undefined
+      return formatCommandLine([...command, '--api', api])
+    },
+  }
+}
 
 /** @param api as it was given to this command, if it was */
 export function typedHere(text: string, api: string | undefined): string {
@@ -54,7 +66,11 @@ export function advising(context: CommandContext, args: readonly string[]): Comm
 }
 
 function advisingOutput(exact: Output, api: string): Output {
-  return withOwn(exact, { exact, write: (text) => exact.write(typedHere(text, api)) })
+  return withOwn(exact, {
+    exact,
+    style: styleFor(api),
+    write: (text) => exact.write(typedHere(text, api)),
+  })
 }
 
 /** Not by spreading, which would call the getters once and for all. */

@@ -1,0 +1,71 @@
+import { expect, test } from '@jest/globals'
+import { styleOf } from '../../src/agent/configuration/origins.js'
+import { OperatorError } from '../../src/agent/failure.js'
+import { advise, describeSteps } from '../../src/base/advice.js'
+import {
+  command,
+  joinMessages,
+  msg,
+  remoteCommand,
+  renderMessage,
+  setting,
+} from '../../src/base/message.js'
+import { readSteps, stepsText } from '../../src/base/steps-text.js'
+import { styleFor } from '../../src/cli/client/typed-here.js'
+
+test('a message keeps nested commands and settings as values', () => {
+  const inner = msg`run ${command('remove', 'n 3')}`
+  expect(msg`${setting('dataDir', '/x')}: ${inner} ${2} times`.parts).toEqual([
+    { setting: 'dataDir', value: '/x' },
+    ': run ',
+    { command: ['remove', 'n 3'] },
+    ' 2 times',
+  ])
+})
+
+test('a message that is wrapped in the source is one line, but values keep their line breaks', () => {
+  expect(
+    msg`one
+      two ${'a\n  b'}`.text,
+  ).toBe('one two a\n  b')
+})
+
+test('joining messages skips the empty ones', () => {
+  expect(joinMessages(['a', '', msg``, command('status')], '; ').text).toBe('a; `murmur status`')
+})
+
+test.each([
+  [command('remove', "it's"), "`murmur remove 'it'\\''s' --api h:1`"],
+  [remoteCommand('status'), '`murmur status`'],
+  [command('agent --new'), '`murmur agent --new`'],
+  [command('status --api', 'other:2'), '`murmur status --api other:2`'],
+])('the CLI adds its --api only to commands for the same agent: %s', (message, expected) => {
+  expect(renderMessage(message, styleFor('h:1'))).toBe(expected)
+})
+
+test.each([
+  ['flag', '--data-dir /x'],
+  ['program', '`dataDir: /x`'],
+  [{ variable: 'MURMUR_DATA_DIR' }, 'MURMUR_DATA_DIR=/x'],
+  [{ file: 'a.yaml' }, '`dataDir: /x` in a.yaml'],
+] as const)('a setting is spelled as it was given: %j', (origin, expected) => {
+  const style = styleOf({ usual: 'flag', of: { dataDir: origin } })
+  expect(renderMessage(setting('dataDir', '/x'), style)).toBe(expected)
+})
+
+test('text from a user that looks like a command or a flag is never rewritten', () => {
+  const name = '`murmur status` --data-dir'
+  expect(renderMessage(msg`${name}`, styleFor('h:1'))).toBe(name)
+  expect(renderMessage(msg`${name}`, styleOf({ usual: 'program', of: {} }))).toBe(name)
+})
+
+test('an error keeps the commands of its advice as values', () => {
+  const error = new OperatorError('x', 'Failed.', msg`Run ${command('doctor')}.`)
+  expect(error.next).toBe('Run `murmur doctor`.')
+  expect(describeSteps(error.steps).parts).toContainEqual({ command: ['doctor'] })
+})
+
+test('steps sent to other agents carry only the fields that released agents accept', () => {
+  const { steps } = advise(msg`Run ${command('doctor')}.`)
+  expect(readSteps(stepsText(steps))).toEqual([{ do: 'mend', how: 'Run `murmur doctor`.' }])
+})
