@@ -13,34 +13,25 @@ export function trafficOf(
   store: Store,
   log: Log,
 ): readonly Counter[] {
-  const counters: readonly (readonly [name: string, value: number, help: string])[] = [
-    ['datagrams_received', datagrams.received, 'Datagrams received.'],
-    ['datagrams_sent', datagrams.sent, 'Datagrams sent.'],
-    [
-      'datagram_bytes_received',
-      datagrams.receivedBytes,
-      'Bytes of datagrams received, without headers.',
-    ],
-    ['datagram_bytes_sent', datagrams.sentBytes, 'Bytes of datagrams sent, without headers.'],
-    ['datagrams_unsent', datagrams.unsent, 'Datagrams that could not be sent.'],
-    ['streams_accepted', streams.accepted, 'Connections accepted.'],
-    ['streams_opened', streams.opened, 'Connections opened.'],
-    ['stream_frames_received', streams.framesIn, 'Frames received.'],
-    ['stream_frames_sent', streams.framesOut, 'Frames sent.'],
-    ['stream_bytes_received', streams.bytesIn, 'Bytes of frames received.'],
-    ['stream_bytes_sent', streams.bytesOut, 'Bytes of frames sent.'],
-    ['stream_junk_oversized', streams.oversized, 'Connections ended for a frame over the limit.'],
-    ['stream_overflows', streams.overflowed, 'Connections ended because too much was unsent.'],
-    [
-      'streams_silent',
-      streams.silent,
-      'Connections on which nothing whole was said, ended for others.',
-    ],
-    ['store_batches', store.batches, 'Batches written to disk.'],
-    ['store_failures', store.failures, 'Batches that failed.'],
-    ['log_lines_dropped', log.dropped, 'Lines of the log that nobody took.'],
+  return [
+    { name: 'datagrams_received', value: datagrams.received },
+    { name: 'datagrams_sent', value: datagrams.sent },
+    { name: 'datagram_bytes_received', value: datagrams.receivedBytes },
+    { name: 'datagram_bytes_sent', value: datagrams.sentBytes },
+    { name: 'datagrams_unsent', value: datagrams.unsent },
+    { name: 'streams_accepted', value: streams.accepted },
+    { name: 'streams_opened', value: streams.opened },
+    { name: 'stream_frames_received', value: streams.framesIn },
+    { name: 'stream_frames_sent', value: streams.framesOut },
+    { name: 'stream_bytes_received', value: streams.bytesIn },
+    { name: 'stream_bytes_sent', value: streams.bytesOut },
+    { name: 'stream_junk_oversized', value: streams.oversized },
+    { name: 'stream_overflows', value: streams.overflowed },
+    { name: 'streams_silent', value: streams.silent },
+    { name: 'store_batches', value: store.batches },
+    { name: 'store_failures', value: store.failures },
+    { name: 'log_lines_dropped', value: log.dropped },
   ]
-  return counters.map(([name, value, help]) => ({ name, help, value }))
 }
 
 /** `GET /v1/traffic` */

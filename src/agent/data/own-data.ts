@@ -63,8 +63,7 @@ export function openOwnData(
       return replica.cleaned
     },
     get counters() {
-      const { rounds: value } = repairer.counts
-      return [{ name: 'repair_rounds', help: 'Pieces compared with other replicas.', value }]
+      return [{ name: 'repair_rounds' as const, value: repairer.counts.rounds }]
     },
     serve: (prefix, service) => services.add(prefix, service),
     connect: (given) => {

@@ -191,40 +191,19 @@ function totalsOf(
   const { damaged, mended } = keyValue.mender.counts
   const { rounds, given } = repairer.counts
   const { forgotten } = answers
-  const totals: readonly (readonly [name: string, value: number, help: string])[] = [
-    ['data_bytes_received', bytesIn, 'Bytes from other data planes.'],
-    ['data_bytes_sent', bytesOut, 'Bytes to other data planes.'],
-    ['data_junk', junk, 'Connections of data planes that were ended because of invalid data.'],
-    [
-      'rows_refusals',
-      health.refusals,
-      'Times that the store of rows refused: no room, no descriptors, a disk that fails.',
-    ],
-    ['rows_damaged', damaged, 'Rows found damaged on the disk.'],
-    [
-      'rows_mended',
-      mended,
-      'Damaged rows that are whole again: repaired from other replicas, or written again.',
-    ],
-    ['rows_dropped', dropped, 'Rows that were deleted here because other nodes own them now.'],
-    [
-      'rows_handed',
-      handed,
-      'Rows that were given to their new owners before they were deleted here.',
-    ],
-    ['repair_rounds', rounds, 'Pieces compared with other replicas.'],
-    [
-      'marks_forgotten',
-      forgotten,
-      'Marks of deleted rows that were dropped because all replicas had them.',
-    ],
-    ['repair_rows', given, 'Rows that other replicas lacked in a comparison, and were given.'],
-    ['rows_given', player.given, 'Rows that replicas missed while they were away, and were given.'],
-    [
-      'writes_missed',
-      keyValue.missed,
-      'Replicas that lack a write which was acknowledged through this node.',
-    ],
+  return [
+    { name: 'data_bytes_received', value: bytesIn },
+    { name: 'data_bytes_sent', value: bytesOut },
+    { name: 'data_junk', value: junk },
+    { name: 'rows_refusals', value: health.refusals },
+    { name: 'rows_damaged', value: damaged },
+    { name: 'rows_mended', value: mended },
+    { name: 'rows_dropped', value: dropped },
+    { name: 'rows_handed', value: handed },
+    { name: 'repair_rounds', value: rounds },
+    { name: 'marks_forgotten', value: forgotten },
+    { name: 'repair_rows', value: given },
+    { name: 'rows_given', value: player.given },
+    { name: 'writes_missed', value: keyValue.missed },
   ]
-  return totals.map(([name, value, help]) => ({ name, value, help }))
 }

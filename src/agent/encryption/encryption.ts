@@ -28,7 +28,14 @@ import { KeyedShield } from './keyed-shield.js'
 import { KeyExchange } from './key-exchange.js'
 import { KeyringWatch, openKeyring, writeKeyring } from './keyring-file.js'
 import { keyLabel, type Keyring, type Mode } from '../keys/keyring.js'
-import { REASONS, REFUSALS, Refusals, type RefusedTraffic, type Refused } from './refusals.js'
+import {
+  REASONS,
+  REFUSAL_METRICS,
+  REFUSALS,
+  Refusals,
+  type RefusedTraffic,
+  type Refused,
+} from './refusals.js'
 
 type Given = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent keeps the keyring itself, and may change it. */
@@ -180,8 +187,7 @@ export class Encryption {
 
   get counters(): readonly Counter[] {
     return REASONS.map((why) => ({
-      name: counterName(why),
-      help: `${why.startsWith('tunnel.') ? 'Connections' : 'Datagrams'} refused: ${REFUSALS[why]}.`,
+      name: REFUSAL_METRICS[why],
       value: this.refusals.count(why),
     }))
   }
@@ -322,9 +328,3 @@ export class Encryption {
 }
 
 /** `datagrams_refused_unknown_key`, `connections_refused_foreign`. */
-function counterName(why: RefusedTraffic): string {
-  const [what, name] = why.startsWith('tunnel.')
-    ? ['connections', why.slice('tunnel.'.length)]
-    : ['datagrams', why]
-  return `${what}_refused_${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`
-}

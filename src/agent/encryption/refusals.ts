@@ -4,12 +4,13 @@
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { monotonic } from '../system/clock.js'
+import type { MetricName } from '../system/metric-definitions.js'
 import { FAULTS, type DatagramFault } from './opener.js'
 import type { TunnelFault } from './tunnels.js'
 
 export type RefusedTraffic = DatagramFault | 'plain' | `tunnel.${TunnelFault | 'plain' | 'denied'}`
 
-/** As the counters say it, with `datagrams` or `connections` before. */
+/** Each reason as the log states it. */
 export const REFUSALS: Readonly<Record<RefusedTraffic, string>> = {
   plain: 'not encrypted, though encryption is required',
   ...FAULTS,
@@ -17,6 +18,23 @@ export const REFUSALS: Readonly<Record<RefusedTraffic, string>> = {
   'tunnel.unknownKey': 'with a key that is not in the keyring',
   'tunnel.foreign': 'with another key of the same id, or another cluster name',
   'tunnel.denied': 'that others refused because of the key of this agent',
+}
+
+/** The metric that counts each reason. */
+export const REFUSAL_METRICS: Readonly<Record<RefusedTraffic, MetricName>> = {
+  plain: 'datagrams_refused_plain',
+  truncated: 'datagrams_refused_truncated',
+  unknownKey: 'datagrams_refused_unknown_key',
+  foreign: 'datagrams_refused_foreign',
+  reflected: 'datagrams_refused_reflected',
+  replayed: 'datagrams_refused_replayed',
+  outdated: 'datagrams_refused_outdated',
+  crowded: 'datagrams_refused_crowded',
+  damaged: 'datagrams_refused_damaged',
+  'tunnel.plain': 'connections_refused_plain',
+  'tunnel.unknownKey': 'connections_refused_unknown_key',
+  'tunnel.foreign': 'connections_refused_foreign',
+  'tunnel.denied': 'connections_refused_denied',
 }
 
 export const REASONS: readonly RefusedTraffic[] = Object.keys(REFUSALS).filter(

@@ -1,6 +1,7 @@
-/** A total since the start of the agent, as its metrics tell it. */
+import type { MetricName } from './metric-definitions.js'
+
+/** The value of a counter metric: a total since the agent started. */
 export interface Counter {
-  readonly name: string
-  readonly help: string
+  readonly name: MetricName
   readonly value: number
 }

@@ -162,7 +162,7 @@ beforeEach(async () => {
     get hasten() {
       return hasten
     },
-    traffic: () => [{ name: 'datagrams_sent', help: 'Sent.', value: 7 }],
+    traffic: () => [{ name: 'datagrams_sent', value: 7 }],
     command: (command) => {
       commands.push(command)
       return refusal === undefined ? undefined : { reason: refusal }
