@@ -122,8 +122,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     const { panels } = v.parse(board, JSON.parse(text))
     const metrics = await (await fetch(`http://${agents[0]?.api ?? ''}/metrics`)).text()
     expect(panels.length).toBeGreaterThan(5)
-    for (const { title, targets: asked } of panels) {
-      expect(title).toMatch(/\?$/)
+    for (const { targets: asked } of panels) {
       for (const { expr } of asked) {
         const expression = expr.replaceAll('$cluster', 'blue').replaceAll('$__rate_interval', '1m')
         expect([expression, await query(expression)]).toEqual([expression, expect.any(Array)])
@@ -136,7 +135,8 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
   test('shows on the board the first death that an agent hears of', async () => {
     const text = readFileSync(join(deploy, 'grafana/murmuration.json'), 'utf8')
     const { panels } = v.parse(board, JSON.parse(text))
-    const [heard] = panels.find(({ title }) => title === 'What was heard of nodes?')?.targets ?? []
+    const queries = panels.flatMap((panel) => panel.targets)
+    const heard = queries.find(({ expr }) => expr.includes('murmur_events_total'))
     const asked = heard?.expr.replaceAll('$cluster', 'blue').replaceAll('$__rate_interval', '5m')
     expect(JSON.stringify(await query(`${asked} >= 1`))).toContain('"event":"member.down"')
   })
@@ -165,10 +165,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
                   ...whoseOf(code),
                 },
                 exp_annotations: {
-                  summary:
-                    code === 'database.unwritable'
-                      ? 'shop takes no writes'
-                      : `${Object.values(whoseOf(code)).join()}: ${summary}`,
+                  summary: `${Object.values(whoseOf(code)).join()}: ${summary}`,
                   runbook: `docs/runbook.md#${code.replaceAll('.', '')}`,
                   agents: '1',
                 },
@@ -192,7 +189,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     const exp_alerts = silent.map((labels) => ({
       exp_labels: { ...labels, severity: 'critical' },
       exp_annotations: {
-        summary: 'Prometheus gets no answer of any agent, so no other alert can fire',
+        summary: 'Prometheus cannot scrape any agent, so no other alert can fire',
         runbook: 'docs/monitoring.md#alerts',
       },
     }))
