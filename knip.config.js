@@ -20,7 +20,7 @@ const config = {
     'test/agent/{programs/socket,process/http}-copy.ts',
     'test/judge/{run.ts,share.mjs}',
     'test/**/*.soak.ts',
-    'book/workshop/{lesson,record}.ts',
+    'book/workshop/{lesson,record,references}.ts',
     'book/course/{mine,given/host}.ts',
     'book/course/given/watch.mjs',
     'book/course/{chapters,earlier,skeleton,solution,start}/*.ts',

@@ -3,8 +3,8 @@
  * Serf and Consul run on, and the letters of the papers. All become settings of our one protocol,
  * whose own names are taken as well.
  */
-import { nearest } from '../src/base/nearest.js'
-import { settle, type Declarations, type Problem, type Values } from '../src/base/settings.js'
+import { findKey, settle, settleGiven, suggestName } from '../src/base/settings.js'
+import type { Declarations, Problem, Values } from '../src/base/settings.js'
 import { gossipSettings, type GossipSettings } from '../src/gossip/settings.js'
 import { configurations, type OwnCode, type ProtocolVariant } from './configurations.js'
 import type { BuiltIn } from './protocols/built-in.js'
@@ -146,23 +146,22 @@ function tuned(protocol: ProtocolVariant, given: Given): Tuned {
       const part = NEEDS[name]
       if (part !== undefined && protocol.settings[part] === 0)
         problems.push(problem(name, `${protocol.name} has no part that uses it, lifeguard has`))
-    } else if (name in gossipSettings) ours[name] = value
+    } else if (findKey(gossipSettings, name) !== undefined) ours[name] = value
     else problems.push(problem(name, `there is no such setting, ${hintFor(name, protocol)}`))
   }
   const settled = settle(memberlistSettings, theirs)
-  const own = settle(gossipSettings, ours)
+  const own = settleGiven(gossipSettings, ours)
   problems.push(...settled.problems, ...own.problems)
   if (problems.length > 0) return { kind: 'refused', problems }
 
   let { settings } = protocol
   for (const name of Object.keys(theirs))
     if (isTheirs(name)) settings = { ...settings, ...OURS[name](settled.values) }
-  const chosen = Object.entries(own.values).filter(([name]) => name in ours)
   const words = Object.entries(given).map(([name, value]) => `${name}=${value}`)
   const configuration = {
     ...protocol,
     name: `${protocol.name}:${words.join(',')}`,
-    settings: { ...settings, ...Object.fromEntries<unknown>(chosen) },
+    settings: { ...settings, ...own.values },
   }
   return { kind: 'tuned', configuration }
 }
@@ -202,8 +201,8 @@ function problem(setting: string, why: string): Problem {
 }
 
 function hintFor(name: string, { isSwim }: ProtocolVariant): string {
-  const names = Object.keys(isSwim ? { ...memberlistSettings, ...gossipSettings } : gossipSettings)
-  const near = nearest(name, names)
+  const accepted = isSwim ? { ...memberlistSettings, ...gossipSettings } : gossipSettings
+  const near = suggestName(accepted, name)
   return near === undefined ? 'murmur simulate protocols lists them' : `did you mean ${near}?`
 }
 

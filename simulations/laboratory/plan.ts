@@ -1,7 +1,7 @@
 /** What to simulate: a scenario with its settings, and the configurations of the protocol to run it with. */
 import { listed } from '../../src/base/listed.js'
 import { nearest } from '../../src/base/nearest.js'
-import { settle, type Problem } from '../../src/base/settings.js'
+import { findKey, settleGiven, type Problem } from '../../src/base/settings.js'
 import { gossipSettings, settingsFor, type Profile } from '../../src/gossip/settings.js'
 import { configurations, SHIPPED } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
@@ -71,12 +71,13 @@ function settingsGiven(texts: readonly string[]): Record<string, unknown> {
   const given: Record<string, unknown> = {}
   for (const text of texts) {
     const [, key, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
-    if (key === undefined) throw wrongUse(`--set ${text}: give KEY=VALUE, such as relays=2.`)
+    if (key === undefined)
+      throw wrongUse(`--set ${text}: give KEY=VALUE, such as indirectProbes=2.`)
     given[key] = value
   }
-  const { values, problems } = settle(gossipSettings, given)
+  const { values, problems } = settleGiven(gossipSettings, given)
   if (problems.length > 0) throw wrongUse(problemsText(problems))
-  return Object.fromEntries(Object.entries(values).filter(([key]) => key in given))
+  return values
 }
 
 /**
@@ -133,7 +134,8 @@ function unknown(name: string): never {
 /** Warnings about `--set` for the protocols that keep a value of their own for that setting. */
 export function unaffected(set: readonly string[], compared: readonly ProtocolVariant[]): string[] {
   return set.flatMap((text) => {
-    const [key = '', value] = text.split('=')
+    const [given = '', value] = text.split('=')
+    const key = findKey(gossipSettings, given) ?? given
     const isOther = ({ settings, own }: ProtocolVariant): boolean =>
       own !== undefined || (key in settings && String(Reflect.get(settings, key)) !== value)
     const names = compared.filter(isOther).map(({ name }) => name)

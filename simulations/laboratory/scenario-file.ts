@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import { errorText } from '../../src/base/thrown.js'
 import { nearest } from '../../src/base/nearest.js'
 import { Random } from '../../src/base/random.js'
-import { settle } from '../../src/base/settings.js'
+import { settleGiven } from '../../src/base/settings.js'
 import { gossipSettings, type Profile } from '../../src/gossip/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
 import type { LockScenario } from '../locks/lock-scenario.js'
@@ -152,8 +152,7 @@ function plansOf(nodes: ScenarioShape['nodes']): readonly PlannedNode[] {
 /** The settings that the file gives, apart from the profile, which is in the same field. */
 function settingsIn({ settings }: ScenarioShape) {
   const { profile = 'lan', ...given } = settings
-  const { values, problems } = settle(gossipSettings, given)
-  const chosen = Object.fromEntries(Object.entries(values).filter(([key]) => key in given))
+  const { values: chosen, problems } = settleGiven(gossipSettings, given)
   return { profile: PROFILES.find((each) => each === profile), chosen, problems }
 }
 

@@ -1,6 +1,6 @@
 /** `murmur simulate schema`: the shape of a scenario file as JSON schema, by which editors complete and check one. */
 import { toJsonSchema, type ConversionConfig } from '@valibot/to-json-schema'
-import { validRange, type Setting } from '../../src/base/settings.js'
+import { acceptedNames, documentedName, validRange, type Setting } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
 import { NODE_FORMS, scenarioShape, settings } from './scenario-shape.js'
 
@@ -37,10 +37,14 @@ function nodesSchema() {
 
 function settingsSchema() {
   const profile = { enum: ['lan', 'calm', 'wan'], description: 'Settings for a kind of network.' }
-  const others = Object.entries(gossipSettings).map(([key, setting]): [string, object] => [
-    key,
-    schemaOf(setting),
-  ])
+  const others = Object.entries<Setting>(gossipSettings).flatMap(([key, setting]) => {
+    const documented = documentedName(key, setting)
+    const alias = { deprecated: true, description: `Deprecated alias of ${documented}.` }
+    return acceptedNames(key, setting).map((name): [string, object] => [
+      name,
+      { ...schemaOf(setting), ...(name !== documented && alias) },
+    ])
+  })
   return {
     type: 'object' as const,
     description: 'Of the nodes; those that are not given have their defaults.',

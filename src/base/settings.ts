@@ -1,11 +1,16 @@
 /**
- * Settings, each declared once with its unit, default, bounds and reason. The type, the check, the flag, `--help`, the
- * environment variable and the reference all follow from the declaration.
+ * Settings, each declared once with its unit, default, bounds and description. The type, the
+ * validation, the flag, `--help`, the environment variable and the reference derive from that.
  */
 import { described } from './described.js'
 import { nearest } from './nearest.js'
 
 interface Described {
+  /**
+   * The documented name, if it differs from the key. The key then remains as a deprecated alias,
+   * and as the name under which code, recordings and JSON output hold the value.
+   */
+  readonly name?: string
   /** What the setting is for, and what a higher or lower value costs; shown by `--help` and in the reference. */
   readonly why: string
   /** Whether only the reference has it, and not `--help`. */
@@ -76,8 +81,19 @@ type ValueOf<S extends Setting> = S extends NumberSetting
 /** The values that a table of declarations describes. */
 export type Values<D extends Declarations> = { readonly [K in keyof D]: ValueOf<D[K]> }
 
+/** The documented name of the setting with key `K`. */
+export type DocumentedName<K, S> = S extends { readonly name: infer N extends string } ? N : K
+
+/** Some of the values of a table, each under its key or its documented name. */
+export type GivenValues<D extends Declarations> = Partial<Values<D>> & {
+  readonly [K in keyof D & string as DocumentedName<K, D[K]>]?: ValueOf<D[K]>
+}
+
+type Given = Readonly<Record<string, unknown>>
+
 /** What is wrong with the value of a setting. */
 export interface Problem {
+  /** The name under which the value was given. */
   readonly setting: string
   /** One sentence, with the valid range or the nearest name. */
   readonly says: string
@@ -89,8 +105,8 @@ export interface SettledValues<D extends Declarations> {
 }
 
 /**
- * Checks the given values, and adds the defaults of the others. All problems are returned at once. Use `values` only
- * when there are none.
+ * Validates the given values and adds the defaults of the others. A value may be given under its
+ * key or its documented name. Returns all problems at once; use `values` only if there are none.
  */
 export function settle<D extends Declarations>(
   declarations: D,
@@ -100,18 +116,72 @@ export function settle(
   declarations: Declarations,
   given: Readonly<Record<string, unknown>>,
 ): { readonly values: unknown; readonly problems: readonly Problem[] } {
-  const problems: Problem[] = []
-  for (const key of Object.keys(given)) {
-    if (!Object.hasOwn(declarations, key)) problems.push(unknownSetting(declarations, key))
-  }
+  const problems = Object.keys(given)
+    .filter((name) => findKey(declarations, name) === undefined)
+    .map((name) => unknownSetting(declarations, name))
   const values: Record<string, unknown> = {}
   for (const [key, setting] of Object.entries(declarations)) {
-    const read =
-      given[key] === undefined ? { value: setting.default } : readValue(setting, given[key])
-    if (read.problem !== undefined) problems.push({ setting: key, says: `${key}: ${read.problem}` })
-    values[key] = read.value
+    values[key] = setting.default
+    let validName: string | undefined
+    for (const name of acceptedNames(key, setting)) {
+      if (given[name] === undefined) continue
+      const read = readValue(setting, given[name])
+      const conflicts =
+        validName !== undefined && JSON.stringify(read.value) !== JSON.stringify(values[key])
+      const problem = read.problem ?? (conflicts ? conflictWith(validName ?? key) : undefined)
+      if (problem === undefined) [values[key], validName] = [read.value, name]
+      else problems.push({ setting: name, says: `${name}: ${problem}` })
+    }
   }
   return { values, problems }
+}
+
+function conflictWith(documented: string): string {
+  return `is a deprecated alias of ${documented}, which is set to a different value; remove one`
+}
+
+/** The name that help, messages and the manual use for a setting. */
+export function documentedName(key: string, { name }: Setting): string {
+  return name ?? key
+}
+
+/** The documented name of a setting, followed by its deprecated alias if it has one. */
+export function acceptedNames(key: string, { name }: Setting): readonly string[] {
+  return name === undefined ? [key] : [name, key]
+}
+
+/** The documented names of all settings in a table. */
+export function documentedNames(declarations: Declarations): string[] {
+  return Object.entries(declarations).map(([key, setting]) => documentedName(key, setting))
+}
+
+/** The key of the setting that has `name` as its key or documented name. */
+export function findKey(declarations: Declarations, name: string): string | undefined {
+  if (Object.hasOwn(declarations, name)) return name
+  return Object.keys(declarations).find((key) => declarations[key]?.name === name)
+}
+
+/**
+ * Replaces documented names by keys and drops undefined values, so that sources of settings can be
+ * merged. Validate each source with `settle` first: this function does not detect conflicts.
+ */
+export function indexByKey(declarations: Declarations, given: Given): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(given)
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => [findKey(declarations, name) ?? name, value]),
+  )
+}
+
+/** Like `settle`, but returns only the values that were given, without defaults. */
+export function settleGiven(
+  declarations: Declarations,
+  given: Given,
+): { readonly values: Given; readonly problems: readonly Problem[] } {
+  const { values, problems } = settle(declarations, given)
+  const keyed = indexByKey(declarations, given)
+  const chosen = Object.entries(values).filter(([key]) => Object.hasOwn(keyed, key))
+  return { values: Object.fromEntries(chosen), problems }
 }
 
 /**
@@ -119,9 +189,9 @@ export function settle(
  */
 export function withDefaults<D extends Declarations>(
   declarations: D,
-  given: Partial<Values<D>> = {},
+  given?: GivenValues<D> | Partial<Values<D>>,
 ): Values<D> {
-  const { values, problems } = settle(declarations, given)
+  const { values, problems } = settle(declarations, given ?? {})
   if (problems.length > 0) throw new RangeError(problems.map((p) => p.says).join('; '))
   return values
 }
@@ -136,9 +206,9 @@ export function environmentName(key: string): string {
   return `MURMUR_${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`
 }
 
-/** The variable of a declared setting. */
-export function variableOf(key: string, { variable }: Pick<Setting, 'variable'>): string {
-  return variable ?? environmentName(key)
+/** The environment variable of a setting. @param name one of its `acceptedNames` */
+export function variableOf(name: string, { variable }: Pick<Setting, 'variable'>): string {
+  return variable ?? environmentName(name)
 }
 
 /** The valid values in words: `100 to 60000 ms`, `one of lan, calm, wan`. */
@@ -187,7 +257,7 @@ function readNumber(setting: NumberSetting, given: unknown): Read {
   const value = typeof given === 'string' && given.trim() !== '' ? Number(given) : given
   if (typeof value !== 'number' || !Number.isFinite(value)) return refuse(setting, given)
   if (setting.fraction !== true && !Number.isInteger(value))
-    return refuse(setting, given, ', as a whole number')
+    return refuse(setting, given, ', as an integer')
   return value < setting.min || value > setting.max ? refuse(setting, given) : { value }
 }
 
@@ -215,8 +285,8 @@ function textsIn(list: string, between: RegExp | string = ','): string[] {
 }
 
 function refuse(setting: Setting, given: unknown, more = ''): Read {
-  const what = given === null ? 'it has no value' : `${quoted(given)} is not valid`
-  const problem = `${what}, give ${validRange(setting)}${more}`
+  const what = given === null ? 'has no value' : `${quoted(given)} is not valid`
+  const problem = `${what}; expected ${validRange(setting)}${more}`
   return { value: setting.default, problem }
 }
 
@@ -232,9 +302,15 @@ function quoted(given: unknown): string {
 }
 
 function unknownSetting(declarations: Declarations, key: string): Problem {
-  const near = nearest(key, Object.keys(declarations))
+  const near = suggestName(declarations, key)
   const hint = near === undefined ? '' : `, did you mean ${near}?`
-  return { setting: key, says: `${key}: there is no such setting${hint}` }
+  return { setting: key, says: `${key}: unknown setting${hint}` }
+}
+
+/** The documented name of the setting that a mistyped name or alias probably means. */
+export function suggestName(declarations: Declarations, mistyped: string): string | undefined {
+  const near = nearest(mistyped, [...documentedNames(declarations), ...Object.keys(declarations)])
+  return near === undefined ? undefined : (declarations[near]?.name ?? near)
 }
 
 function isTextList(value: unknown): value is readonly string[] {

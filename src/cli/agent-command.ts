@@ -4,9 +4,10 @@
  */
 import type { Command } from 'commander'
 import { CommanderError, Option } from 'commander'
-import { flagName, validRange, type Setting } from '../base/settings.js'
+import { documentedName, flagName, validRange, type Setting } from '../base/settings.js'
 import { agentSettings } from '../agent/configuration/settings.js'
 import type { CommandContext } from './command-context.js'
+import { deprecatedOption } from './deprecated-names.js'
 
 const NOTES = `
 Every flag is also a variable (--data-dir is MURMUR_DATA_DIR) and a key of the --config file
@@ -39,13 +40,18 @@ export function agentCommand(
     .description('run one agent in the foreground')
     .optionsGroup('Flags:')
     .addHelpText('after', NOTES)
-  for (const [key, setting] of Object.entries(agentSettings))
-    command.addOption(flagOf(key, setting))
+  const settings = Object.entries<Setting>(agentSettings)
+  for (const [key, setting] of settings)
+    command.addOption(flagOf(documentedName(key, setting), setting))
   command
     .addOption(new Option('--check', 'say what the agent would do with these settings, and end'))
     .addOption(new Option('--help-all', "show the protocol's own numbers too"))
     .on('option:help-all', () => printWholeHelp(command))
     .action((flags: Record<string, unknown>) => start(flags, context))
+  for (const [key, setting] of settings) {
+    if (setting.name !== undefined)
+      command.addOption(deprecatedOption(flagOf(setting.name, setting), flagName(key)))
+  }
 }
 
 function printWholeHelp(command: Command): void {

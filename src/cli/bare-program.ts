@@ -1,4 +1,4 @@
-import { Command } from 'commander'
+import { Command, Help } from 'commander'
 import { release } from '../agent/system/release.js'
 import type { CommandContext } from './command-context.js'
 
@@ -8,7 +8,11 @@ export function bareProgram(context: CommandContext, program = new Command('murm
     .version(release(), '-V, --version', 'print the version')
     .exitOverride()
     .showSuggestionAfterError(true)
-    .configureHelp({ helpWidth: context.out.terminal ? Math.min(context.out.columns, 100) : 100 })
+    .configureHelp({
+      helpWidth: context.out.terminal ? Math.min(context.out.columns, 100) : 100,
+      // Aliases are deprecated names, which have their own section.
+      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ''),
+    })
     .configureOutput({
       writeOut: (text) => context.out.write(text),
       writeErr: (text) => context.err.write(text),

@@ -44,10 +44,10 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
   setlogginglevels: { type: 'config set --node NODE logLevel LEVEL' },
   getlogginglevels: { type: 'config get --node NODE logLevel' },
   setstreamthroughput: {
-    type: 'config set --node NODE copyRate MIB',
+    type: 'config set --node NODE streamThroughput MIB',
     note: 'in MiB a second, where nodetool counts megabits',
   },
-  getstreamthroughput: { type: 'config get --node NODE copyRate' },
+  getstreamthroughput: { type: 'config get --node NODE streamThroughput' },
   // serf
   members: NODES,
   monitor: { type: 'events' },
@@ -65,7 +65,7 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
   nodes: NODES,
   member: NODES,
   'member add': {
-    type: 'cluster code',
+    type: 'cluster join-token',
     note: 'it shows how to start the agent of the new host, which joins by itself',
   },
   'member remove': { type: 'remove NODE', note: 'while it is up: `murmur decommission NODE`' },
@@ -218,7 +218,7 @@ function apiOf(host: string | undefined, port: string | undefined): string | und
 function called(program: Command, words: readonly string[]): Command {
   let command = program
   for (const word of words) {
-    const next = command.commands.find((each) => each.name() === word)
+    const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word))
     if (next === undefined) break
     command = next
   }

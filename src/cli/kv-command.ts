@@ -2,6 +2,7 @@
 import { Argument, Option, type Command } from 'commander'
 import { LEVELS } from '../base/level.js'
 import { apiOption, jsonOption } from './asking.js'
+import { addRenamedOption } from './deprecated-names.js'
 import type { FileOptions, KvOptions } from './kv/options.js'
 import type { CommandContext } from './command-context.js'
 
@@ -12,11 +13,11 @@ each.
 Examples:
   murmur keyspace create shop --replication dc1=3
   murmur kv put shop apple 0.80
-  murmur kv get shop apple --level ALL
+  murmur kv get shop apple --consistency ALL
   murmur kv replicas shop apple
-  murmur kv put shop report done --fence nightly:7
+  murmur kv put shop report done --fencing-token nightly:7
   murmur kv import shop /usr/share/dict/words
-  murmur kv verify shop /usr/share/dict/words --level ALL
+  murmur kv verify shop /usr/share/dict/words --consistency ALL
 `
 
 const FILE_NOTES = `
@@ -37,29 +38,26 @@ export function kvCommand(program: Command, context: CommandContext): void {
     .description('rows of the built-in key-value store')
     .addHelpText('after', NOTES)
   const keyspace = new Argument('<keyspace>', 'the keyspace of the row')
-  sub(kv, 'put', 'write a row')
+  withFencingToken(sub(kv, 'put', 'write a row'))
     .addArgument(keyspace)
     .argument('<key>', 'its key')
     .argument('<value>', 'its value')
     .addOption(seen())
-    .addOption(fence())
     .action(async (space: string, key: string, value: string, options: KvOptions) => {
       const { putRow } = await import('./kv/rows.js')
       await putRow(space, key, value, options, context)
     })
-  sub(kv, 'get', 'read a row')
+  withFencingToken(sub(kv, 'get', 'read a row'))
     .addArgument(keyspace)
     .argument('<key>', 'its key')
-    .addOption(fence())
     .action(async (space: string, key: string, options: KvOptions) => {
       const { getRow } = await import('./kv/rows.js')
       await getRow(space, key, options, context)
     })
-  sub(kv, 'delete', 'delete a row')
+  withFencingToken(sub(kv, 'delete', 'delete a row'))
     .addArgument(keyspace)
     .argument('<key>', 'its key')
     .addOption(seen())
-    .addOption(fence())
     .action(async (space: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./kv/rows.js')
       await deleteRow(space, key, options, context)
@@ -101,11 +99,9 @@ function seen(): Option {
   )
 }
 
-function fence(): Option {
-  return new Option(
-    '--fence <NAME:TOKEN>',
-    'write or read as holder of this lock; the row then refuses lower tokens',
-  )
+function withFencingToken(command: Command): Command {
+  const description = 'act as the holder of this lock; the row then rejects lower tokens'
+  return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
 }
 
 /** Adds the options that say how the file of a command is to be read. */
@@ -124,11 +120,9 @@ function ofFile(command: Command): Command {
 }
 
 function sub(kv: Command, name: string, description: string): Command {
-  const level = new Option('--level <LEVEL>', 'how many replicas must answer')
-  return kv
-    .command(name)
-    .description(description)
-    .addOption(level.choices(LEVELS).default('QUORUM'))
+  const level = new Option('--consistency <LEVEL>', 'consistency level')
+  const command = kv.command(name).description(description)
+  return addRenamedOption(command, level.choices(LEVELS).default('QUORUM'))
     .addOption(apiOption())
     .addOption(jsonOption())
 }

@@ -1,5 +1,5 @@
-/** `murmur settings`: every setting as text, as the page docs/settings.md, or as JSON, from the declarations. */
-import { flagName, validRange, variableOf, type Setting } from '../base/settings.js'
+/** `murmur settings`: renders the declarations as text, as JSON, or as the page docs/settings.md. */
+import { documentedName, flagName, validRange, variableOf, type Setting } from '../base/settings.js'
 import { liveSettings } from '../agent/configuration/live-settings.js'
 import { ownSettings } from '../agent/configuration/settings.js'
 import { clusterSettings } from '../cluster/cluster-settings.js'
@@ -9,9 +9,10 @@ import { gossipSettings } from '../gossip/settings.js'
 
 type Table = Readonly<Record<string, Setting>>
 
+const PER_AGENT: Table = { ...ownSettings, ...gossipSettings, ...ringSettings }
+
 export function settingsText(as: { readonly markdown?: true; readonly json?: true }): string {
-  const all = { ...ownSettings, ...gossipSettings, ...ringSettings, ...clusterSettings }
-  if (as.json) return `${JSON.stringify(all, null, 2)}\n`
+  if (as.json) return `${JSON.stringify({ ...PER_AGENT, ...clusterSettings }, null, 2)}\n`
   return as.markdown
     ? settingsPage()
     : [ownSettings, gossipSettings, ringSettings].map(plainText).join('\n')
@@ -20,8 +21,9 @@ export function settingsText(as: { readonly markdown?: true; readonly json?: tru
 function plainText(table: Table): string {
   return Object.entries(table)
     .map(([key, setting]) => {
-      const facts = `${flagName(key)}  (${validRange(setting)}; default ${defaultText(setting)})`
-      return `${facts}\n    ${setting.why}\n`
+      const alias = setting.name === undefined ? '' : `; formerly ${flagName(key)}`
+      const values = `${validRange(setting)}; default ${defaultText(setting)}${alias}`
+      return `${flagName(documentedName(key, setting))}  (${values})\n    ${setting.why}\n`
     })
     .join('')
 }
@@ -31,99 +33,94 @@ function defaultText(setting: Setting): string {
   return text === '' ? 'none' : text
 }
 
-const HEAD = `# Settings
+export function settingsPage(): string {
+  const live = Object.entries<Setting>(liveSettings)
+    .map(([key, setting]) => code(documentedName(key, setting)))
+    .join(' and ')
+  return `# Settings
 
-Set each setting as a flag of \`murmur agent\` (\`--data-dir\`), as a variable (\`MURMUR_DATA_DIR\`), or as a
-key of the file that \`--config\` names (\`dataDir\`). Flags win over variables, and variables over the file.
-All mistakes are reported at once.
+<!-- Generated from the settings' declarations. Edit those, then run: npm run references -->
 
-| settings | apply to |
+Each agent setting is a key in the \`--config\` file (\`dataDir\`), an environment variable
+(\`MURMUR_DATA_DIR\`) and a flag of \`murmur agent\` (\`--data-dir\`). Flags override variables, and
+variables override the file. The library takes the same keys as the file. Most clusters need only the
+first table.
+
+## Agent
+
+${agentTable(ownSettings)}
+
+\`murmur config set NAME VALUE --node NODE\` changes ${live} on a running
+agent, until it restarts.
+
+## Gossip and failure detection
+
+Give all agents the same values. The defaults are those of the \`lan\` profile; \`calm\` and \`wan\`
+override some of them.
+
+${agentTable(gossipSettings)}
+
+## Ring changes
+
+Give all agents the same values.
+
+${agentTable(ringSettings)}
+
+## Cluster-wide settings
+
+These are stored in the ring record. \`murmur config set NAME VALUE\` changes one for all nodes, and
+\`murmur config get\` shows them.
+
+${settingsTable(clusterSettings, code)}
+
+## Application settings
+
+\`murmur config set app.NAME VALUE\` stores a value for your applications, such as a schema version or
+a feature flag. All nodes switch to it at the same epoch. It needs feature level 2 or later.
+
+| To | Use |
 |---|---|
-| [The agent](#the-agent) | one agent; most people need only these |
-| [The protocol](#the-protocol), [the ring](#the-ring) | one agent, but give all agents of a cluster the same values |
-| [The cluster](#the-cluster) | the whole cluster, changed by a command while it runs |
-
-<!-- Made from src/agent/configuration/settings.ts, src/gossip/settings.ts, src/cluster/ring-settings.ts and
-src/cluster/cluster-settings.ts. Change them there, then run
-npm run build && node dist/murmur.js settings --markdown > docs/settings.md -->
-`
-
-const LIVE = `
-\`murmur config set NAME VALUE --node NODE\` changes ${namesOf(liveSettings)} of a running agent, until the
-agent ends.
-`
-
-const PROTOCOL = `
-## The protocol
-
-How agents find and judge each other. The defaults are those of the profile \`lan\`; \`calm\` and \`wan\`
-change some of them. \`murmur agent --help-all\` shows these settings too.
-`
-
-const RING = `
-## The ring
-
-How changes of the ring are decided.
-`
-
-const CLUSTER = `
-## The cluster
-
-These settings are part of the ring's record. \`murmur config set NAME VALUE\` changes one for all nodes at
-once, and \`murmur config get\` shows them.
-`
-
-const OWN = `
-### Settings of your own
-
-\`murmur config set app.NAME VALUE\` stores a setting for the programs that run on this cluster, such as the
-version of a schema or a switch. All nodes use the new value from one epoch on.
-
-| to | use |
-|---|---|
-| read it | \`murmur config get\`, or \`agent.settings()['app.NAME']\` in a program with an agent inside |
+| read it | \`murmur config get\`, or \`agent.settings()['app.NAME']\` |
 | follow changes | \`murmur watch\`, \`/v1/watch\`, or the event \`ring.configured\` |
 | delete it | \`murmur config reset app.NAME\` |
 
-A name has 1 to 64 bytes after \`app.\` and no spaces. A value is text of up to ${SETTING_VALUE_BYTES} bytes, and
-all values together may take 64 KiB. These settings need feature level 2: if an older release founded the
-cluster, run \`murmur config upgrade\` once all agents run a newer one.
+NAME has 1 to 64 bytes and no spaces. A value is a string of up to ${SETTING_VALUE_BYTES} bytes; all values together
+are limited to 64 KiB.
+
+## Deprecated names
+
+Each former name still works wherever the current one does, including its flag and variable. JSON
+output uses the former name. Setting both to different values in the same place is an error.
+
+${deprecatedTable()}
 `
-
-export function settingsPage(): string {
-  const protocol = `${PROTOCOL}\n${tableOf(gossipSettings)}${RING}\n${tableOf(ringSettings)}`
-  const cluster = `${CLUSTER}\n${clusterTable()}`
-  return `${HEAD}\n## The agent\n\n${tableOf(ownSettings)}${LIVE}${protocol}${cluster}${OWN}`
 }
 
-function namesOf(table: Table): string {
-  return Object.keys(table)
-    .map((name) => `\`${name}\``)
-    .join(' and ')
+function agentTable(table: Table): string {
+  return settingsTable(table, (name, setting) =>
+    [name, flagName(name), variableOf(name, setting)].map(code).join('<br>'),
+  )
 }
 
-function tableOf(table: Table): string {
+function settingsTable(table: Table, label: (name: string, setting: Setting) => string): string {
   const rows = Object.entries(table).map(([key, setting]) => {
-    const names = `\`${flagName(key)}\`<br>\`${variableOf(key, setting)}\``
-    const told = [validRange(setting), defaultText(setting), setting.why].map(cell)
-    return `| ${[`\`${key}\``, names, ...told].join(' | ')} |`
+    const cells = [defaultText(setting), validRange(setting), setting.why].map(escapeCell)
+    return `| ${[label(documentedName(key, setting), setting), ...cells].join(' | ')} |`
   })
-  return [
-    '| name | flag, variable | values | default | meaning |',
-    '|---|---|---|---|---|',
-    ...rows,
-    '',
-  ].join('\n')
+  return ['| Setting | Default | Values | Description |', '|---|---|---|---|', ...rows].join('\n')
 }
 
-function clusterTable(): string {
-  const rows = Object.entries<Setting>(clusterSettings).map(([key, setting]) => {
-    const told = [validRange(setting), defaultText(setting), setting.why].map(cell)
-    return `| ${[`\`${key}\``, ...told].join(' | ')} |`
-  })
-  return ['| name | values | default | meaning |', '|---|---|---|---|', ...rows, ''].join('\n')
+function deprecatedTable(): string {
+  const rows = Object.entries(PER_AGENT).flatMap(([key, { name }]) =>
+    name === undefined ? [] : [`| ${code(key)} | ${code(name)} |`],
+  )
+  return ['| Former name | Current name |', '|---|---|', ...rows].join('\n')
 }
 
-function cell(text: string): string {
+function code(text: string): string {
+  return `\`${text}\``
+}
+
+function escapeCell(text: string): string {
   return text.replaceAll('|', '\\|').replaceAll('_', '\\_')
 }

@@ -2,6 +2,7 @@
 import { Option, type Command } from 'commander'
 import { LEVELS } from '../base/level.js'
 import { apiOption, jsonOption } from './asking.js'
+import { addRenamedOption } from './deprecated-names.js'
 import type { CommandContext } from './command-context.js'
 import type { RestoreOptions, SaveOptions } from './snapshot/options.js'
 
@@ -51,21 +52,18 @@ export function snapshotCommand(program: Command, context: CommandContext): void
       const { listSnapshots } = await import('./snapshot/list.js')
       await listSnapshots(files, options, context)
     })
-  snapshot
+  const restore = snapshot
     .command('restore')
     .description('write what is in a snapshot into a cluster')
     .addOption(apiOption())
     .addOption(jsonOption())
     .argument('<file>', 'a snapshot')
     .option('--keyspace <NAME>', 'restore only this keyspace, and no settings')
-    .addOption(
-      new Option('--level <LEVEL>', 'how many replicas must take each row')
-        .choices(LEVELS)
-        .default('QUORUM'),
-    )
     .addHelpText('after', RESTORE_NOTES)
     .action(async (file: string, options: RestoreOptions) => {
       const { restoreSnapshot } = await import('./snapshot/restore.js')
       await restoreSnapshot(file, options, context)
     })
+  const level = new Option('--consistency <LEVEL>', 'consistency level of the writes')
+  addRenamedOption(restore, level.choices(LEVELS).default('QUORUM'))
 }

@@ -3,7 +3,8 @@
  * change for all at one epoch. The record holds what differs from the defaults. Beside them stand settings that users name,
  * such as the schema version of what runs on the cluster.
  */
-import { settle, type Declarations, type Values } from '../base/settings.js'
+import { nearest } from '../base/nearest.js'
+import { settle, validRange, type Declarations, type Values } from '../base/settings.js'
 import type { ConfigEntry } from './record/record.js'
 
 export const clusterSettings = {
@@ -11,8 +12,8 @@ export const clusterSettings = {
     kind: 'flag',
     default: false,
     why:
-      'Removes a node for good once it has been down for autoReplaceAfter, and copies its ' +
-      'ranges to other nodes. One that was ended by `murmur leave` or Ctrl-C is kept.',
+      'Permanently removes a node that has been down for autoReplaceAfter, and streams its ' +
+      'ranges to other nodes. A node stopped by `murmur leave` or Ctrl-C is not removed.',
   },
   autoReplaceAfter: {
     kind: 'number',
@@ -21,13 +22,13 @@ export const clusterSettings = {
     min: 300,
     max: 604800,
     why:
-      'How long a majority of the voters must have seen a node as down before autoReplace ' +
-      'removes it. Make it longer than any planned repair or restart.',
+      'How long a majority of ring voters must see a node as down before autoReplace removes ' +
+      'it. Make it longer than any planned maintenance.',
   },
   autoRebalance: {
     kind: 'flag',
     default: true,
-    why: 'Rebalances the ring after nodes have left, in one pass after the other.',
+    why: 'Rebalances the ring, one pass at a time, after nodes have left.',
   },
   rebalanceAbove: {
     kind: 'number',
@@ -36,7 +37,9 @@ export const clusterSettings = {
     min: 1.01,
     max: 10,
     fraction: true,
-    why: 'A pass begins if the fullest node holds more than this times the mean of its rack. It levels to 1.05, so less acts as 1.05.',
+    why:
+      "A pass starts if the fullest node owns more than this multiple of its rack's mean. A " +
+      'pass aims for 1.05, so lower values act as 1.05.',
   },
   rebalanceGain: {
     kind: 'number',
@@ -46,8 +49,8 @@ export const clusterSettings = {
     max: 10,
     fraction: true,
     why:
-      'A pass must lower the share of the fullest node by at least this much; less is not worth ' +
-      'the copying.',
+      "A pass runs only if it lowers the fullest node's ownership by at least this fraction of " +
+      'the mean.',
   },
   rebalancePause: {
     kind: 'number',
@@ -55,9 +58,7 @@ export const clusterSettings = {
     default: 600,
     min: 1,
     max: 604800,
-    why:
-      'How long the ring must not have changed before a pass begins, for another change may ' +
-      'follow.',
+    why: 'How long the ring must be unchanged before a pass starts.',
   },
 } as const satisfies Declarations
 
@@ -82,10 +83,25 @@ export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
   return values
 }
 
-/** Why a setting cannot have this value; undefined when it can. @param value '' restores the default */
+/**
+ * Why a setting cannot have this value; undefined if it can. The text enters ring records, which
+ * voters of all releases compare, so it is written here and must not be reworded.
+ *
+ * @param value '' restores the default
+ */
 export function problemOf(name: string, value: string): string | undefined {
-  const given = value === '' ? undefined : value
-  return settle(clusterSettings, { [name]: given }).problems[0]?.says
+  const declarations: Declarations = clusterSettings
+  const setting = Object.hasOwn(declarations, name) ? declarations[name] : undefined
+  if (setting === undefined) {
+    const near = nearest(name, Object.keys(declarations))
+    return `${name}: there is no such setting${near === undefined ? '' : `, did you mean ${near}?`}`
+  }
+  if (value === '' || settle(declarations, { [name]: value }).problems.length === 0)
+    return undefined
+  const needsInteger = setting.kind === 'number' && setting.fraction !== true
+  const isFraction = Number.isFinite(Number(value)) && !Number.isInteger(Number(value))
+  const hint = needsInteger && isFraction ? ', as a whole number' : ''
+  return `${name}: ${JSON.stringify(value)} is not valid, give ${validRange(setting)}${hint}`
 }
 
 /** The one text of a value: `1.10` and `1.1` must not make different records. */

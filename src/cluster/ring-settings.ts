@@ -3,90 +3,101 @@ import type { Declarations, Values } from '../base/settings.js'
 
 export const ringSettings = {
   quietRounds: {
+    name: 'stableRounds',
     kind: 'number',
     unit: 'rounds',
     default: 2,
     min: 1,
     max: 100,
     why:
-      'A change is proposed only after all voters have agreed for this many gossip rounds, ' +
-      'times log2 of the members. News then had time to reach all nodes.',
+      'A change is proposed once all ring voters have had the same view for one window: this ' +
+      'many gossip rounds times log2 N, for N members.',
   },
   quietWindows: {
+    name: 'stragglerWindows',
     kind: 'number',
     unit: 'windows',
     default: 5,
     min: 1,
     max: 100,
     why:
-      'After this many such periods a majority that agrees continues without the others, so ' +
-      'that one stuck member does not freeze the cluster.',
+      'Number of such windows after which a majority that agrees proceeds without the rest, so ' +
+      'that one stuck voter cannot block changes.',
   },
   rankDelay: {
+    name: 'proposerDelay',
     kind: 'number',
     unit: 'ms',
     default: 400,
     min: 1,
     max: 60000,
     why:
-      'The voters propose in an order, and each waits this much longer than the one before, so ' +
-      'that usually only one proposes.',
+      'Ring voters propose in a fixed order, each this much later than the previous one, so ' +
+      'that proposals rarely compete.',
   },
   ballotPatience: {
+    name: 'ballotTimeout',
     kind: 'number',
     unit: 'ms',
     default: 1500,
     min: 10,
     max: 60000,
-    why: 'How long a ballot waits for a majority before it is tried again.',
+    why: 'How long a Paxos ballot waits for a majority before it is retried.',
   },
   askPatience: {
+    name: 'ringFetchTimeout',
     kind: 'number',
     unit: 'ms',
     default: 1000,
     min: 10,
     max: 60000,
-    why: 'How long this node waits for records from one member before it asks the next.',
+    why:
+      'How long this node waits for missing ring epochs from one member before it tries the ' +
+      'next.',
   },
   silentFor: {
+    name: 'minDowntime',
     kind: 'number',
     unit: 'ms',
     default: 5000,
     min: 0,
     max: 86400000,
     why:
-      'A node that was heard within this time is not removed or replaced, whatever other nodes ' +
-      'say.',
+      'A node is not removed or replaced if this node has heard from it within this time, ' +
+      'whatever other nodes report.',
   },
   joinerPatience: {
+    name: 'joiningNodeTimeout',
     kind: 'number',
     unit: 'ms',
     default: 600_000,
     min: 1000,
     max: 604_800_000,
     why:
-      'If a new node is down for so long while it copies its ranges, its join is cancelled ' +
-      'when another change needs these ranges. Other nodes still have all its rows.',
+      'If a joining node is down this long during streaming, its join is cancelled as soon as ' +
+      'another change needs its ranges. No data is lost.',
   },
   dropGrace: {
+    name: 'cleanupDelay',
     kind: 'number',
     unit: 'ms',
     default: 10000,
     min: 0,
     max: 86400000,
     why:
-      'How long a node keeps the rows of a range that it gave away, after all new owners have ' +
-      'confirmed them. Requests under way may still read the rows there.',
+      'How long a node keeps the rows of a range after all new owners have confirmed the ' +
+      'transfer, for requests still in flight.',
   },
   historyRecords: {
+    name: 'historyEpochs',
     kind: 'number',
     unit: 'records',
     default: 256,
     min: 1,
     max: 65536,
     why:
-      'How many records of the ring are kept, in memory and on the disk. Changes can be ' +
-      'watched again from the oldest of them.',
+      'Number of ring epochs kept in memory and on disk. `murmur watch` can resume from the ' +
+      'oldest.',
   },
   historyBytes: {
     kind: 'number',
@@ -94,7 +105,7 @@ export const ringSettings = {
     default: 1_000_000,
     min: 0,
     max: 1_000_000_000,
-    why: 'Most bytes of these records. The current record is always kept.',
+    why: 'Size limit of that history. The current epoch is always kept.',
   },
 } as const satisfies Declarations
 

@@ -2,7 +2,8 @@
  * Every number of the gossip protocol, with its reason. Times are milliseconds. The defaults are
  * the `lan` profile; `calm` and `wan` replace some of them.
  */
-import { type Declarations, type Values, withDefaults } from '../base/settings.js'
+import { settleGiven, withDefaults } from '../base/settings.js'
+import type { Declarations, GivenValues, Values } from '../base/settings.js'
 
 /**
  * One switch for each idea that can be taken out of the protocol to see what it is worth. They are
@@ -13,48 +14,52 @@ import { type Declarations, type Values, withDefaults } from '../base/settings.j
  */
 const switches = {
   phiAccuses: {
+    name: 'phiSuspicion',
     kind: 'flag',
     default: true,
-    why: 'For comparison. Off: a long silence alone accuses no member, only a failed probe does.',
+    why: 'For experiments. If false, only a failed probe raises a suspicion, never a high phi.',
   },
   nacks: {
     kind: 'flag',
     default: true,
     why:
-      'For comparison. Off: a relay that cannot reach the member does not answer, and each ' +
-      'failed probe adds one to the health score (Lifeguard section IV-A).',
+      'For experiments. If false, indirect probes send no nacks, and every failed probe raises ' +
+      'the local health score (Lifeguard IV-A).',
   },
   buddy: {
     kind: 'flag',
     default: true,
     why:
-      'For comparison. Off: nodes that send to a suspected member do not tell it of the ' +
-      'suspicion first, and it does not answer its accuser at once; suspicion and refutation ' +
-      'spread only as rumors (Lifeguard section IV-C).',
+      'For experiments. If false, a suspected member is not notified directly; suspicions and ' +
+      'refutations spread only by gossip (Lifeguard IV-C).',
   },
   skipSuspects: {
     kind: 'flag',
     default: true,
-    why: 'For comparison. Off: gossip rounds also go to suspected members, as in memberlist.',
+    why: 'For experiments. If false, gossip is also sent to suspected members, as in memberlist.',
   },
   lifeProof: {
+    name: 'implicitRefutation',
     kind: 'flag',
     default: true,
     why:
-      'For comparison. Off: only a refutation that arrives as a rumor ends a suspicion (SWIM ' +
-      'section 4.2), not an answer or the incarnation in a packet.',
+      'For experiments. If false, only a gossiped refutation ends a suspicion (SWIM 4.2), not ' +
+      'an ack or another packet from the suspect.',
   },
   secondChance: {
     kind: 'flag',
     default: true,
     why:
-      "For comparison. Off: one failed probe accuses a member even if this node's own health " +
-      'score is above 0.',
+      "For experiments. If false, one failed probe raises a suspicion even while this node's " +
+      'local health score is above 0.',
   },
   streamPing: {
+    name: 'tcpPing',
     kind: 'flag',
     default: true,
-    why: 'For comparison. Off: a late probe is repeated only through relays, not over TCP too.',
+    why:
+      'For experiments. If false, a probe that times out is retried only indirectly, not also ' +
+      'over TCP.',
   },
 } as const satisfies Declarations
 
@@ -67,95 +72,102 @@ export const gossipSettings = {
     min: 50,
     max: 60000,
     why:
-      'Each period one member is probed, in round-robin order (SWIM section 3.1). A shorter ' +
-      'period finds failures sooner and costs packets.',
+      'Interval between probes; each goes to the next member in turn (SWIM 3.1). A shorter one ' +
+      'detects failures sooner and sends more packets.',
   },
   edgePeriod: {
+    name: 'monitorPeriod',
     kind: 'number',
     unit: 'ms',
     default: 3000,
     min: 100,
     max: 60000,
     why:
-      'How often each observed member is probed, together with a regular probe if one is due ' +
-      'soon. Up to 3230 the interval stays within 3.5 s, which phi needs for its heartbeats.',
+      'Interval between probes of each monitored peer. Keep it at 3230 or less: phi needs a ' +
+      'heartbeat at least every 3.5 s.',
   },
   edges: {
+    name: 'monitoredPeers',
     kind: 'number',
     unit: '',
     default: 3,
     min: 0,
     max: 16,
     why:
-      'How many members each node observes steadily in clusters smaller than edgesThin. More ' +
-      'make the slowest detections faster and cost packets.',
+      'Number of members that each node monitors continuously with phi. More peers shorten the ' +
+      'worst-case detection time and send more packets.',
   },
   edgesThin: {
+    name: 'largeClusterSize',
     kind: 'number',
     unit: 'nodes',
     default: 100,
     min: 2,
     max: 100000,
-    why:
-      'From this size of the cluster on, each node observes one member less, so that steady ' +
-      'traffic falls as the cluster grows.',
+    why: 'Cluster size from which each node monitors one peer fewer, to reduce idle traffic.',
   },
   relays: {
+    name: 'indirectProbes',
     kind: 'number',
     unit: '',
     default: 3,
     min: 0,
     max: 16,
     why:
-      'How many members are asked to probe for this node before a member is accused (SWIM ' +
-      'section 3.1, k).',
+      'Number of members asked to probe a node that did not respond, before it is suspected (k ' +
+      'in SWIM 3.1).',
   },
   ackFloor: {
+    name: 'minProbeTimeout',
     kind: 'number',
     unit: 'ms',
     default: 150,
     min: 1,
     max: 60000,
     why:
-      'Shortest wait for a direct answer, however fast the measured round trips are. It leaves ' +
-      'time for a garbage collection.',
+      'Lower limit of the direct probe timeout, which adapts to measured round-trip times. It ' +
+      'leaves time for a garbage collection pause.',
   },
   ackPrior: {
+    name: 'initialProbeTimeout',
     kind: 'number',
     unit: 'ms',
     default: 200,
     min: 1,
     max: 60000,
-    why: 'Wait for a direct answer before any round trip was measured.',
+    why: 'Direct probe timeout until a round-trip time has been measured.',
   },
   ackCap: {
+    name: 'maxProbeTimeout',
     kind: 'number',
     unit: 'ms',
     default: 500,
     min: 1,
     max: 60000,
-    why: 'Longest wait for a direct answer, however slow the measured round trips are.',
+    why: 'Upper limit of the direct probe timeout.',
   },
   lagCap: {
+    name: 'slowMemberTimeout',
     kind: 'number',
     unit: 'ms',
     default: 20000,
     min: 0,
     max: 600000,
     why:
-      'A member that is behind with its work answers late. Beyond `ackCap`, a failed probe and a ' +
-      'verdict wait as long as its answers usually take, but no longer than this. Otherwise an ' +
-      'overloaded cluster accuses its busiest members for ever, and that keeps them busy.',
+      'A member that usually responds later than maxProbeTimeout gets its usual response time, ' +
+      'up to this limit, before it is suspected or marked down. This prevents flapping under ' +
+      'overload.',
   },
   relayWait: {
+    name: 'indirectProbeTimeout',
     kind: 'number',
     unit: 'ms',
     default: 300,
     min: 1,
     max: 60000,
     why:
-      'Wait for an answer through a relay or over TCP after the direct answer failed. A relay ' +
-      'answers nack after 0.7 of this time.',
+      'Timeout of the indirect and TCP probes that follow a failed direct probe. An ' +
+      'intermediary sends a nack after 70% of it.',
   },
   phiThreshold: {
     kind: 'number',
@@ -165,8 +177,8 @@ export const gossipSettings = {
     max: 16,
     fraction: true,
     why:
-      'A silence counts as a failure when the probability that a live member is silent for so ' +
-      'long has fallen to 10^-phi (Hayashibara 2004).',
+      'A silent member is suspected when the probability that a live member stays silent so ' +
+      'long falls to 10^-phi (Hayashibara 2004).',
   },
   phiWindow: {
     kind: 'number',
@@ -174,27 +186,29 @@ export const gossipSettings = {
     default: 64,
     min: 4,
     max: 1024,
-    why: 'How many intervals between answers are remembered for each observed member.',
+    why: 'Number of heartbeat intervals kept for each monitored peer.',
   },
   phiFloor: {
+    name: 'phiMinStdDev',
     kind: 'number',
     unit: 'ms',
     default: 200,
     min: 1,
     max: 60000,
     why:
-      'Smallest standard deviation assumed for these intervals. Without it, very regular ' +
-      'answers would make a small delay look like a failure.',
+      'Minimum standard deviation assumed for heartbeat intervals, so that a small delay after ' +
+      'very regular heartbeats is not taken for a failure.',
   },
   phiPause: {
+    name: 'phiAcceptablePause',
     kind: 'number',
     unit: 'ms',
     default: 500,
     min: 0,
     max: 60000,
     why:
-      'Silence beyond the mean interval that is always tolerated. Together with phiFloor it ' +
-      'leaves time for the second try over TCP, a second after the first.',
+      'Silence beyond the mean heartbeat interval that is always tolerated. With phiMinStdDev, ' +
+      'it leaves time for the TCP retry one second later.',
   },
   suspicionFactor: {
     kind: 'number',
@@ -204,18 +218,19 @@ export const gossipSettings = {
     max: 100,
     fraction: true,
     why:
-      'The shortest suspicion lasts this times max(1, log10 N) seconds. It is most of the ' +
-      'detection time, and also the longest pause that a member may make without being called ' +
-      'down.',
+      'The minimum suspicion timeout is this times max(1, log10 N) seconds for N members. It ' +
+      'makes up most of the detection time, and is the longest pause that a member survives ' +
+      'without being marked down.',
   },
   suspicionRange: {
+    name: 'suspicionMaxFactor',
     kind: 'number',
     unit: '',
     default: 6,
     min: 1,
     max: 100,
     fraction: true,
-    why: 'The longest suspicion, as a multiple of the shortest (Lifeguard section IV-B, beta).',
+    why: 'Maximum suspicion timeout, as a multiple of the minimum (beta in Lifeguard IV-B).',
   },
   confirmations: {
     kind: 'number',
@@ -224,18 +239,22 @@ export const gossipSettings = {
     min: 0,
     max: 3,
     why:
-      'How many further accusers shorten a suspicion to its shortest time (Lifeguard section ' +
-      'IV-B, K).',
+      'Number of independent confirmations that reduce a suspicion timeout to its minimum (K in ' +
+      'Lifeguard IV-B).',
   },
   healthMax: {
+    name: 'maxHealthScore',
     kind: 'number',
     unit: '',
     default: 8,
     min: 0,
     max: 64,
-    why: 'Largest local health score (Lifeguard section IV-A, S). 0 switches local health off.',
+    why:
+      'Upper limit of the local health score (S in Lifeguard IV-A). 0 disables local health ' +
+      'awareness.',
   },
   suspicionStretch: {
+    name: 'suspicionHealthFactor',
     kind: 'number',
     unit: '',
     default: 0.25,
@@ -243,49 +262,52 @@ export const gossipSettings = {
     max: 4,
     fraction: true,
     why:
-      'How much longer suspicions last for each point of the health score, as a share of the ' +
-      'suspicion. With less, short suspicions raise false alarms.',
+      'Fraction by which each point of the local health score extends a suspicion timeout. ' +
+      'Lower values cause more false positives.',
   },
   isolationCap: {
+    name: 'isolationTimeout',
     kind: 'number',
     unit: 'ms',
     default: 6000,
     min: 0,
     max: 600000,
     why:
-      'If no member answers at all, this node blames its own network for so long and accuses ' +
-      'no one. Without an end, the only survivor of three would never find the others dead.',
+      'If no member responds at all, this node assumes for this long that its own network has ' +
+      'failed, and suspects no member.',
   },
   checkGap: {
+    name: 'verifyTimeout',
     kind: 'number',
     unit: 'ms',
     default: 120,
     min: 0,
     max: 10000,
     why:
-      'Time between the two last pings before this node calls a member down, and the wait for ' +
-      'the one ping that verifies the verdict of another node. 0 switches both off.',
+      'Interval between the last two pings before a member is marked down, and timeout of the ' +
+      "ping that verifies another node's report of a failure. 0 disables both checks.",
   },
   crashWait: {
+    name: 'crashTimeout',
     kind: 'number',
     unit: 'ms',
     default: 400,
     min: 0,
     max: 10000,
     why:
-      'A process is found dead if the connection to it was closed, and new ones are refused at ' +
-      'once and again after this time. A quick restart goes unnoticed. 0 holds no such ' +
-      'connections.',
+      'A process counts as crashed if its liveness connection closes and reconnecting is ' +
+      'refused, both at once and after this time. 0 disables liveness connections.',
   },
   stall: {
+    name: 'pauseThreshold',
     kind: 'number',
     unit: 'ms',
     default: 250,
     min: 10,
     max: 60000,
     why:
-      'If a timer of this node is late by this time, the node assumes that its process stood ' +
-      'still, and ignores time-outs that ended meanwhile.',
+      'If a timer fires this late, the node assumes that its own process was paused, and ' +
+      'ignores timeouts that expired during the pause.',
   },
   gossipPeriod: {
     kind: 'number',
@@ -293,7 +315,7 @@ export const gossipSettings = {
     default: 200,
     min: 10,
     max: 60000,
-    why: 'Time between gossip rounds while there is news to spread.',
+    why: 'Interval between gossip rounds while there are updates to spread.',
   },
   gossipFanout: {
     kind: 'number',
@@ -301,23 +323,25 @@ export const gossipSettings = {
     default: 3,
     min: 1,
     max: 16,
-    why: 'How many members are told in each round.',
+    why: 'Number of members that receive each gossip round.',
   },
   retransmits: {
+    name: 'retransmitFactor',
     kind: 'number',
     unit: '',
     default: 4,
     min: 1,
     max: 32,
-    why: 'Each rumor is sent this times ceil(log10(N + 1)) times.',
+    why: 'Each update is sent this times ceil(log10(N + 1)) times for N members.',
   },
   datagram: {
+    name: 'maxDatagramBytes',
     kind: 'number',
     unit: 'bytes',
     default: 1400,
     min: 512,
     max: 1400,
-    why: 'Largest datagram; 40 bytes of it are reserved for encryption.',
+    why: 'Maximum UDP payload, including 40 bytes reserved for encryption.',
   },
   bandwidth: {
     kind: 'number',
@@ -326,20 +350,22 @@ export const gossipSettings = {
     min: 4096,
     max: 16777216,
     why:
-      'Most bytes a second for gossip rounds. Probes, their answers, the comparison of member ' +
-      'tables and facts that are fetched do not count. A burst of one second is allowed.',
+      'Rate limit of gossip rounds, with bursts of up to one second. Probes, anti-entropy and ' +
+      'metadata fetches do not count.',
   },
   syncWait: {
+    name: 'syncDelay',
     kind: 'number',
     unit: 'ms',
     default: 1000,
     min: 10,
     max: 600000,
     why:
-      'Two nodes with different member tables compare them only after so long without a ' +
-      'change, or a minute later if changes go on, so that rumors can settle the difference first.',
+      'Two nodes with different member tables run anti-entropy once the tables have been stable ' +
+      'this long, or after a minute if they keep changing.',
   },
   reconnectPace: {
+    name: 'reconnectRate',
     kind: 'number',
     unit: '1/s',
     default: 4,
@@ -347,74 +373,81 @@ export const gossipSettings = {
     max: 1000,
     fraction: true,
     why:
-      'How many attempts a second the whole cluster makes to reach members that are down and ' +
-      'seeds that have not joined. These attempts heal partitions.',
+      'Attempts per second, across the whole cluster, to reach down members and seeds that have ' +
+      'not joined. These attempts heal partitions.',
   },
   viewQuiet: {
+    name: 'viewDebounce',
     kind: 'number',
     unit: 'ms',
     default: 1500,
     min: 0,
     max: 600000,
-    why: 'A change of the live members is published once they have been the same for so long.',
+    why: 'A change of the set of live members is published once the set has been stable this long.',
   },
   cutQuiet: {
+    name: 'failureDebounce',
     kind: 'number',
     unit: 'ms',
     default: 2500,
     min: 0,
     max: 600000,
     why:
-      'Failures are published as one event once the set of failed nodes has been the same for ' +
-      'so long.',
+      'Failures are published as one event once the set of failed nodes has been stable this ' +
+      'long.',
   },
   leaveWait: {
+    name: 'leaveTimeout',
     kind: 'number',
     unit: 'ms',
     default: 400,
     min: 0,
     max: 60000,
-    why: 'How long a leaving node keeps telling others before it stops.',
+    why: 'How long a leaving node gossips its departure before it stops.',
   },
   tombstoneFloor: {
+    name: 'minTombstoneAge',
     kind: 'number',
     unit: 'ms',
     default: 259200000,
     min: 1000,
     max: 31536000000,
     why:
-      'A member that left is forgotten only when all members know that it left, and no sooner ' +
-      'than after this time (72 h).',
+      'Minimum time for which a member that left is remembered (72 h by default). It is ' +
+      'forgotten only once all members know that it left.',
   },
   membersMax: {
+    name: 'maxMembers',
     kind: 'number',
     unit: 'nodes',
     default: 20000,
     min: 1,
     max: 1000000,
     why:
-      'Most members that are remembered, including those that left. Further nodes are refused, ' +
-      'unless another member has taken them in; no member is dropped for them.',
+      'Maximum number of members, including those that left. Further nodes are rejected unless ' +
+      'another member has admitted them; no member is evicted.',
   },
   factQuota: {
+    name: 'maxMetadataBytes',
     kind: 'number',
     unit: 'bytes',
     default: 65536,
     min: 1024,
     max: 1048576,
     why:
-      'Most bytes of facts that one node may publish, keys included. The key of a deleted fact counts ' +
-      'until the next start.',
+      'Maximum size of the metadata that one node publishes, keys included. A deleted key ' +
+      'counts until the next restart.',
   },
   factInline: {
+    name: 'inlineMetadataBytes',
     kind: 'number',
     unit: 'bytes',
     default: 256,
     min: 16,
     max: 1024,
     why:
-      'Largest fact that is sent in datagrams. For a larger fact only its version is ' +
-      'announced, and members fetch it.',
+      'Largest metadata value that is sent in gossip datagrams. Members fetch larger values ' +
+      'when they learn of a new version.',
   },
   ...switches,
 } as const satisfies Declarations
@@ -443,6 +476,11 @@ const profiles: Record<Profile, Partial<GossipSettings>> = {
 }
 
 /** The settings of a profile, some of them replaced. @throws {RangeError} naming every problem */
-export function settingsFor(profile: Profile, given: Partial<GossipSettings> = {}): GossipSettings {
-  return withDefaults(gossipSettings, { ...profiles[profile], ...given })
+export function settingsFor(
+  profile: Profile,
+  given: GivenValues<typeof gossipSettings> = {},
+): GossipSettings {
+  const { values, problems } = settleGiven(gossipSettings, given)
+  if (problems.length > 0) throw new RangeError(problems.map(({ says }) => says).join('; '))
+  return withDefaults(gossipSettings, { ...profiles[profile], ...values })
 }

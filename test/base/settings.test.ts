@@ -63,24 +63,24 @@ describe('a setting takes', () => {
 
 describe('a setting refuses', () => {
   test.each([
-    ['probePeriod', 49, '49 is not valid, give 50 to 60000 ms'],
-    ['probePeriod', 60001, '60001 is not valid, give 50 to 60000 ms'],
-    ['probePeriod', 100.5, '100.5 is not valid, give 50 to 60000 ms, as a whole number'],
-    ['probePeriod', '1s', '"1s" is not valid, give 50 to 60000 ms'],
-    ['probePeriod', '', '"" is not valid, give 50 to 60000 ms'],
-    ['probePeriod', NaN, 'NaN is not valid, give 50 to 60000 ms'],
-    ['probePeriod', Infinity, 'Infinity is not valid, give 50 to 60000 ms'],
-    ['probePeriod', 100n, 'the bigint 100 is not valid, give 50 to 60000 ms'],
-    ['probePeriod', null, 'it has no value, give 50 to 60000 ms'],
-    ['factor', 9.1, '9.1 is not valid, give 0 to 9'],
+    ['probePeriod', 49, '49 is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', 60001, '60001 is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', 100.5, '100.5 is not valid; expected 50 to 60000 ms, as an integer'],
+    ['probePeriod', '1s', '"1s" is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', '', '"" is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', NaN, 'NaN is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', Infinity, 'Infinity is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', 100n, 'the bigint 100 is not valid; expected 50 to 60000 ms'],
+    ['probePeriod', null, 'has no value; expected 50 to 60000 ms'],
+    ['factor', 9.1, '9.1 is not valid; expected 0 to 9'],
     ['name', 'odd', 'odd has an odd number of letters'],
-    ['name', true, 'true is not valid, give NAME'],
-    ['profile', 'wan', '"wan" is not valid, give one of lan, calm'],
-    ['json', 'yes', '"yes" is not valid, give true or false'],
-    ['json', 1, '1 is not valid, give true or false'],
+    ['name', true, 'true is not valid; expected NAME'],
+    ['profile', 'wan', '"wan" is not valid; expected one of lan, calm'],
+    ['json', 'yes', '"yes" is not valid; expected true or false'],
+    ['json', 1, '1 is not valid; expected true or false'],
     ['seeds', 'ab,odd', 'odd has an odd number of letters'],
-    ['seeds', [1], '[1] is not valid, give HOST:PORT,...'],
-    ['seeds', 7, '7 is not valid, give HOST:PORT,...'],
+    ['seeds', [1], '[1] is not valid; expected HOST:PORT,...'],
+    ['seeds', 7, '7 is not valid; expected HOST:PORT,...'],
   ])('%s: %p', (key, given, says) => {
     const { values, problems } = settle(declarations, { [key]: given })
     expect(problems).toEqual([{ setting: key, says: `${key}: ${says}` }])
@@ -93,10 +93,10 @@ describe('all problems', () => {
     const given = { probePeriode: 1, probePeriod: 1, tea: 'hot', profile: 'moon', json: true }
     const { values, problems } = settle(declarations, given)
     expect(problems.map(({ says }) => says)).toEqual([
-      'probePeriode: there is no such setting, did you mean probePeriod?',
-      'tea: there is no such setting',
-      'probePeriod: 1 is not valid, give 50 to 60000 ms',
-      'profile: "moon" is not valid, give one of lan, calm',
+      'probePeriode: unknown setting, did you mean probePeriod?',
+      'tea: unknown setting',
+      'probePeriod: 1 is not valid; expected 50 to 60000 ms',
+      'profile: "moon" is not valid; expected one of lan, calm',
     ])
     expect(values).toEqual({ ...defaults, json: true })
   })
@@ -109,7 +109,7 @@ describe('all problems', () => {
     expect(withDefaults(declarations)).toEqual(defaults)
     expect(() => withDefaults(declarations, { probePeriod: 1, factor: 10 })).toThrow(
       new RangeError(
-        'probePeriod: 1 is not valid, give 50 to 60000 ms; factor: 10 is not valid, give 0 to 9',
+        'probePeriod: 1 is not valid; expected 50 to 60000 ms; factor: 10 is not valid; expected 0 to 9',
       ),
     )
   })

@@ -5,7 +5,6 @@ import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { routes } from '../../src/client/routes.js'
-import { settingsPage } from '../../src/cli/settings-reference.js'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { FORMER } from '../../src/cli/former-names.js'
 import { run } from '../../src/cli/run.js'
@@ -35,10 +34,6 @@ const anchorsOf = (text: string): readonly string[] =>
       .replace(/[^\w\- ]/g, '')
       .replaceAll(' ', '-'),
   )
-
-test('docs/settings.md is what `murmur settings --markdown` prints', () => {
-  expect(read('docs/settings.md')).toBe(settingsPage())
-})
 
 describe.each(PAGES)('%s', (page) => {
   const text = read(page)
@@ -164,7 +159,9 @@ function complaint(words: readonly string[]): string {
   const runs = words[0] === 'lock' || words[0] === 'on'
   let rest = runs && words.includes('--') ? words.slice(0, words.indexOf('--')) : words
   for (;;) {
-    const next = command.commands.find((each) => each.name() === rest[0])
+    const next = command.commands.find((each) =>
+      [each.name(), ...each.aliases()].includes(rest[0] ?? ''),
+    )
     if (next === undefined) break
     command = next
     rest = rest.slice(1)

@@ -249,9 +249,9 @@ describe('wrong use: one sentence, exit code 2', () => {
     const { code, err } = await call(['agent', '--tokens', '0', '--bind', 'here', '--profile', 'x'])
     expect(code).toBe(2)
     expect(err).toContain('3 settings are not valid, nothing was started:')
-    expect(err).toContain('--tokens: "0" is not valid, give 1 to 1024 tokens')
-    expect(err).toContain('--bind: "here" is not valid, give HOST:PORT')
-    expect(err).toContain('--profile: "x" is not valid, give one of lan, calm, wan')
+    expect(err).toContain('--tokens: "0" is not valid; expected 1 to 1024 tokens')
+    expect(err).toContain('--bind: "here" is not valid; expected HOST:PORT')
+    expect(err).toContain('--profile: "x" is not valid; expected one of lan, calm, wan')
   })
 
   test('a time for agents that are to stay is said to do nothing', async () => {

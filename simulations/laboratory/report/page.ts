@@ -2,6 +2,8 @@
  * `--report`: one HTML page without other files. It has the question of the scenario, whether the run
  * passed, figures, plots, settings, and the command that makes the same page again.
  */
+import type { Declarations } from '../../../src/base/settings.js'
+import { gossipSettings } from '../../../src/gossip/settings.js'
 import { section } from '../../../src/ring/html.js'
 import { escape } from '../../../src/ring/svg.js'
 import { comparedIn, figureText, measureWords } from '../../measures/words.js'
@@ -96,7 +98,10 @@ function comparison(arms: readonly Arm[]): string {
 
 function settingsSection({ scenario }: RehearsalPlan): string {
   const { profile, ...changed } = scenario.settings
-  const others = Object.entries(changed).map(([key, value]) => `${key} ${String(value)}`)
+  const declarations: Declarations = gossipSettings
+  const others = Object.entries(changed).map(
+    ([key, value]) => `${declarations[key]?.name ?? key} ${String(value)}`,
+  )
   const said = others.length === 0 ? 'all others as shipped' : others.join(', ')
   const { steps } = scenario
   const words = `Profile ${profile}; ${escape(said)}. Steps: ${steps.length}.`

@@ -5,6 +5,7 @@
  */
 import type {
   ChoiceSetting,
+  DocumentedName,
   FlagSetting,
   ListSetting,
   NumberSetting,
@@ -28,15 +29,17 @@ type ValueOf<S extends Setting, Text> = S extends NumberSetting
  * when it runs.
  */
 export type AgentSettings<Text extends string = never> = {
-  readonly [Name in keyof typeof agentSettings]?:
-    ValueOf<(typeof agentSettings)[Name], Text> | undefined
+  readonly [Key in keyof Table as Key | DocumentedName<Key, Table[Key]>]?:
+    ValueOf<Table[Key], Text> | undefined
 }
+
+type Table = typeof agentSettings
 
 /** The names of settings that are not marked as rare. */
 type Usual = {
   [Name in keyof typeof ownSettings]: (typeof ownSettings)[Name] extends { readonly rare: true }
     ? never
-    : Name
+    : Name | DocumentedName<Name, (typeof ownSettings)[Name]>
 }[keyof typeof ownSettings]
 
 /** The settings that an editor offers for completion. A program may pass the rare ones too. */

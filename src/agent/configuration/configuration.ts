@@ -7,7 +7,8 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { nearest } from '../../base/nearest.js'
-import { environmentName, flagName, settle, variableOf } from '../../base/settings.js'
+import { acceptedNames, environmentName, flagName, indexByKey } from '../../base/settings.js'
+import { settle, settleGiven, variableOf } from '../../base/settings.js'
 import type { Problem, Setting, Values } from '../../base/settings.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
 import { gossipSettings, settingsFor, type GossipSettings } from '../../gossip/settings.js'
@@ -76,7 +77,11 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
     ...problemsOf(flags, flagName),
   ]
   if (problems.length > 0) return { kind: 'refused', problems }
-  const given: Record<string, unknown> = { ...file.values, ...env, ...flags }
+  const given: Record<string, unknown> = {
+    ...indexByKey(agentSettings, file.values ?? {}),
+    ...indexByKey(agentSettings, env),
+    ...indexByKey(agentSettings, flags),
+  }
   if (asked !== undefined) given['api'] = asked
   const warnings = [...(file.warning === undefined ? [] : [file.warning]), ...likes.warned]
   for (const key of PATHS) given[key] = homed(given[key], (text) => warnings.push(text))
@@ -87,9 +92,11 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
   const inFile = file.values?.['api']
   const elsewhere = typeof inFile === 'string' ? inFile : ownSettings.api.default
   const of = {
-    ...originsOf(file.values ?? {}, { file: String(path) }),
-    ...Object.fromEntries(Object.keys(env).map((key) => [key, { variable: variableNamed(key) }])),
-    ...originsOf(flags, 'flag'),
+    ...underAllNames(originsOf(file.values ?? {}, { file: String(path) })),
+    ...underAllNames(
+      Object.fromEntries(Object.keys(env).map((name) => [name, { variable: variableNamed(name) }])),
+    ),
+    ...underAllNames(originsOf(flags, 'flag')),
     ...(asked && { api: { variable: ASKED } }),
   }
   const configuration = settled(given, { usual: 'flag', of }, asked ? elsewhere : '')
@@ -114,19 +121,30 @@ export function configurationOf<Text extends string>(
   given: AgentSettings<RuntimeText<Text>>,
 ): Configuration
 export function configurationOf(given: Given): Configuration {
-  return settled(given, { usual: 'program', of: originsOf(given, 'program') }, '')
+  return settled(given, { usual: 'program', of: underAllNames(originsOf(given, 'program')) }, '')
 }
 
 function settled(given: Given, origins: Origins, apiElse: string): Configuration {
   const { values, problems } = settle(agentSettings, present(given))
   if (problems.length > 0) throw new RangeError(problems.map((problem) => problem.says).join('; '))
-  const chosen = Object.entries(values).filter((entry): entry is [string, number] => {
-    return Object.hasOwn(gossipSettings, entry[0]) && given[entry[0]] !== undefined
-  })
+  const chosen = Object.entries(settleGiven(agentSettings, present(given)).values).filter(([key]) =>
+    Object.hasOwn(gossipSettings, key),
+  )
   const gossip = Object.freeze(settingsFor(values.profile, Object.fromEntries(chosen)))
   const ofRing = Object.entries(values).filter(([key]) => Object.hasOwn(ringSettings, key))
   const ring = Object.freeze(settle(ringSettings, Object.fromEntries(ofRing)).values)
   return Object.freeze({ ...values, gossip, ring, origins, apiElse })
+}
+
+/** Lists each origin under all names of its setting, because a message may use any of them. */
+function underAllNames(origins: Origins['of']): Origins['of'] {
+  return Object.fromEntries(
+    Object.entries<Setting>(agentSettings).flatMap(([key, setting]) => {
+      const names = acceptedNames(key, setting)
+      const origin = names.map((name) => origins[name]).find((each) => each !== undefined)
+      return origin === undefined ? [] : names.map((name) => [name, origin])
+    }),
+  )
 }
 
 function problemsOf(given: Given, place: (key: string) => string): string[] {
@@ -169,9 +187,11 @@ function askedIn(variables: Sources['env']): string | undefined {
   return value === '' || ownSettings.api.problem(value) !== undefined ? undefined : value
 }
 
-/** The variable of each setting. */
+/** The variable for each accepted name of a setting. */
 const VARIABLES = new Map(
-  Object.entries<Setting>(agentSettings).map(([key, setting]) => [key, variableOf(key, setting)]),
+  Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    acceptedNames(key, setting).map((name) => [name, variableOf(name, setting)] as const),
+  ),
 )
 
 function variableNamed(key: string): string {
@@ -214,6 +234,7 @@ const OF_COMMANDS: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, ASKED]
 const LATER: readonly string[] = [
   ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
   ...['logFile', 'logSize', 'logAge', 'logKeep'],
+  ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
 ].map(variableNamed)
 
 /** Variables that nearly name a setting; all others are left alone. */
@@ -229,7 +250,7 @@ function misspelt(env: Sources['env']): Readonly<Record<'refused' | 'warned', st
     )
     if (near === undefined) continue
     const said = LATER.includes(`MURMUR_${near}`) ? warned : refused
-    said.push(`${name}: there is no such variable, did you mean MURMUR_${near}?`)
+    said.push(`${name}: unknown variable, did you mean MURMUR_${near}?`)
   }
   return { refused, warned }
 }

@@ -2,7 +2,14 @@
  * Settings of one agent that are changed while it runs. They last until it ends: it begins again with
  * those of its configuration.
  */
-import { settle, validRange, type Declarations, type Values } from '../../base/settings.js'
+import {
+  documentedName,
+  findKey,
+  settle,
+  validRange,
+  type Declarations,
+  type Values,
+} from '../../base/settings.js'
 import { ownSettings } from './settings.js'
 
 export const liveSettings = {
@@ -45,11 +52,14 @@ export class LiveSettings {
    * @returns why the value is refused; undefined where it is in force now
    */
   set(name: string, given: string | undefined): string | undefined {
-    const names: readonly string[] = this.list().map((each) => each.name)
-    if (!names.includes(name))
-      return `an agent that runs takes no ${name}${names.length > 0 ? `, only ${names.join(' and ')}` : ''}`
-    const started: Readonly<Record<string, unknown>> = this.started
-    const asked = { ...this.now, [name]: given ?? started[name] }
+    const keys = this.list().map((each) => each.name)
+    const key = keys.find((each) => each === findKey(liveSettings, name))
+    if (key === undefined) {
+      const names = keys.map((each) => documentedName(each, liveSettings[each]))
+      const hint = names.length > 0 ? `; only ${names.join(' and ')} can` : ''
+      return `this agent cannot change ${name} while it runs${hint}`
+    }
+    const asked = { ...this.now, [key]: undefined, [name]: given ?? this.started[key] }
     const { values, problems } = settle(liveSettings, asked)
     const [problem] = problems
     if (problem !== undefined) return problem.says

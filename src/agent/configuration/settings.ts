@@ -20,8 +20,8 @@ export const ownSettings = {
     default: '',
     problem: (value) => (value === '' ? undefined : nameProblem(value)),
     why:
-      'What people call this node; by default the name of its host. Agents identify the node ' +
-      'by its host id.',
+      'Display name of this node; the hostname by default. Agents identify a node by its host ' +
+      'ID.',
   },
   bind: {
     kind: 'text',
@@ -30,7 +30,7 @@ export const ownSettings = {
     default: '127.0.0.1:7946',
     problem: addressProblem,
     why:
-      'Where to listen for other agents, with UDP and TCP on one port. Port 0 takes any free ' +
+      'Address for traffic between agents (UDP and TCP on the same port). Port 0 picks a free ' +
       'port.',
   },
   advertise: {
@@ -40,8 +40,8 @@ export const ownSettings = {
     default: '',
     problem: (value) => (value === '' ? undefined : addressProblem(value)),
     why:
-      'Where other agents reach this one, if that is not the bind address; needed behind NAT ' +
-      'and in some containers.',
+      'Address at which other agents reach this one, if it differs from the bind address, as ' +
+      'behind NAT or in some containers.',
   },
   service: {
     kind: 'list',
@@ -55,8 +55,8 @@ export const ownSettings = {
       return typeof read === 'string' ? read : undefined
     },
     why:
-      'Services that run beside this agent, such as web:8080. The agent watches them, and all agents know which ' +
-      'are up. Behind the port may stand how a service is checked, and tags: see docs/services.md.',
+      'Services to register for service discovery, such as web:8080. Health checks and tags can ' +
+      'follow the port: see docs/services.md.',
   },
   seeds: {
     kind: 'list',
@@ -65,15 +65,15 @@ export const ownSettings = {
     default: [],
     problem: seedProblem,
     why:
-      'Agents to contact first. A DNS name stands for all its addresses and is resolved again ' +
-      'every 30 s; srv:_NAME._udp.DOMAIN asks for SRV records.',
+      'Agents to contact at startup. A DNS name expands to all its addresses and is resolved ' +
+      'every 30 s; srv:_NAME._udp.DOMAIN looks up SRV records.',
   },
   cluster: {
     kind: 'text',
     shape: 'NAME',
     default: USUAL_CLUSTER,
     problem: nameProblem,
-    why: 'Name of the cluster. Agents with different names never merge.',
+    why: 'Cluster name. Agents with different cluster names never merge.',
   },
   dc: {
     kind: 'text',
@@ -81,8 +81,8 @@ export const ownSettings = {
     default: USUAL_PLACE.dc,
     problem: nameProblem,
     why:
-      'Datacenter of this node. While a node is a member of a ring, its datacenter, rack and ' +
-      'number of tokens cannot change.',
+      'Datacenter of this node. A ring member cannot change its datacenter, rack or number of ' +
+      'tokens.',
   },
   rack: {
     kind: 'text',
@@ -90,8 +90,8 @@ export const ownSettings = {
     default: USUAL_PLACE.rack,
     problem: nameProblem,
     why:
-      'Rack of this node: nodes that may fail together, by a switch or a power supply. ' +
-      'Replicas are spread over racks.',
+      'Rack of this node: a group of nodes that can fail together. Replicas are spread across ' +
+      'racks.',
   },
   tokens: {
     kind: 'number',
@@ -99,7 +99,9 @@ export const ownSettings = {
     default: 16,
     min: 1,
     max: 1024,
-    why: 'Number of tokens of this node. A node with more tokens gets more of the data.',
+    why:
+      'Number of ring tokens (vnodes) of this node; more tokens mean more data. Unrelated to ' +
+      'the API tokens of --tokens-file.',
   },
   expect: {
     kind: 'number',
@@ -108,31 +110,29 @@ export const ownSettings = {
     min: 0,
     max: 1000,
     why:
-      'How many nodes found the ring together; give all of them the same number. The ring is ' +
-      'founded once all are there. With 0 the agent founds no ring; any agent joins a ring ' +
-      'that exists.',
+      'Bootstraps the ring once this many nodes have met; give each the same number. With 0, ' +
+      'the agent only joins an existing ring.',
   },
   new: {
     kind: 'flag',
     single: true,
     default: false,
     why:
-      'For the first host of a cluster: the agent founds a ring of one node and makes a key, ' +
-      'and `murmur cluster code` shows how other hosts join. If the data directory belongs to ' +
-      'a ring already, the node continues in that ring.',
+      'Starts a new cluster: bootstraps a one-node ring and generates an encryption key. ' +
+      '`murmur cluster join-token` then shows how to add hosts. If the data directory already ' +
+      'belongs to a ring, the node stays in it.',
   },
   join: {
     kind: 'text',
     path: true,
     single: true,
-    shape: 'CODE',
+    shape: 'TOKEN|FILE',
     default: '',
     problem: codeProblem,
     why:
-      'Joins the cluster of this code, or of the code in FILE. `murmur cluster code` shows the ' +
-      'code on any host of the cluster. The code has addresses, the name and the key of the ' +
-      'cluster: whoever reads it can be a full member. All users of a host can see flags, so ' +
-      'use a file on a shared host.',
+      'Joins a cluster with the secret from `murmur cluster join-token`, or a file that ' +
+      'contains it. Unlike `murmur join` and --seeds, it takes no addresses. The token grants ' +
+      'full membership: on a shared host use a file, because other users can see flags.',
   },
   replace: {
     kind: 'text',
@@ -140,7 +140,7 @@ export const ownSettings = {
     shape: 'NODE',
     default: '',
     problem: (value) => (value === '' ? undefined : nameProblem(value)),
-    why: 'Name or host id of a dead node. This new node takes its place in the ring.',
+    why: 'Name or host ID of a dead node whose tokens this new node takes over.',
   },
   dataDir: {
     kind: 'text',
@@ -148,18 +148,15 @@ export const ownSettings = {
     single: true,
     shape: 'DIR',
     default: './murmur-data',
-    problem: (value) => (value === '' ? 'is empty, give DIR' : undefined),
-    why:
-      'Where this node keeps its identity, the members that it knows, and its rows. Each agent ' +
-      'needs a directory of its own.',
+    problem: (value) => (value === '' ? 'is empty; expected a directory' : undefined),
+    why: "Directory for this node's identity, known members and rows. Each agent needs its own.",
   },
   ephemeral: {
     kind: 'flag',
     default: false,
     why:
-      'For containers without a volume: the agent keeps nothing on a disk, and each start is a new ' +
-      'member. When it is told to end it leaves the ring, and if it is killed the others remove it. ' +
-      'It keeps no rows.',
+      'Stores nothing on disk, for containers without a volume. Each start is a new member that ' +
+      'holds no rows. It leaves the ring when stopped, and is removed automatically if killed.',
   },
   api: {
     kind: 'text',
@@ -170,9 +167,8 @@ export const ownSettings = {
     // MURMUR_API says whom commands ask; it is read too, where nothing else says it.
     variable: 'MURMUR_AGENT_API',
     why:
-      'Where the HTTP API listens; unix:PATH for a Unix socket, which the user and group of ' +
-      'the agent may use; off for no API. Without --tokens-file the API needs no login, and a ' +
-      'new node opens it to other hosts only with --api-open.',
+      "Address of the HTTP API; unix:PATH for a socket open to the agent's user and group; off " +
+      'to disable it. A new node serves other hosts only with --tokens-file or --api-open.',
   },
   tokensFile: {
     kind: 'text',
@@ -180,9 +176,8 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Who may use the HTTP API: one line for each token, as murmur access new writes them. ' +
-      'The agent reads the file again when it changes. Without the file the API asks for no ' +
-      'token.',
+      'File of API tokens, written by `murmur access new` and reloaded on change. Without it ' +
+      'the API has no authentication. Unrelated to the ring tokens of --tokens.',
   },
   apiCert: {
     kind: 'text',
@@ -190,33 +185,32 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Certificate of the HTTP API as PEM; the API then speaks HTTPS. The agent reads the file ' +
-      'again when it changes. Without HTTPS, tokens can be read on the network.',
+      'TLS certificate (PEM) that makes the API serve HTTPS; reloaded on change. Without TLS, ' +
+      'API tokens cross the network in clear text.',
   },
   apiKey: {
     kind: 'text',
     path: true,
     shape: 'FILE',
     default: '',
-    why: 'The private key of --api-cert, as PEM.',
+    why: 'Private key (PEM) of --api-cert.',
   },
   apiOpen: {
     kind: 'flag',
     default: false,
     why:
-      'Lets anybody who reaches the HTTP API from another host use all of it without a token. ' +
-      'For a laboratory, or behind an access control of your own.',
+      'Gives other hosts full access to the API without authentication. Use it only in a lab or ' +
+      'behind your own access control.',
   },
   apiHosts: {
     kind: 'list',
     shape: 'NAME',
     default: [],
     problem: (value) =>
-      /^[\w.-]+$/.test(value) ? undefined : `${JSON.stringify(value)} is no name of a host`,
+      /^[\w.-]+$/.test(value) ? undefined : `${JSON.stringify(value)} is not a hostname`,
     why:
-      'Names by which the HTTP API may be asked, besides IP addresses, localhost and the name ' +
-      'of this host. Other names are refused, for web pages of other sites could use them to ' +
-      'reach the API.',
+      "Hostnames accepted in API requests, besides IP addresses, localhost and this host's " +
+      'name. Others are rejected to prevent DNS rebinding.',
   },
   apiStreams: {
     kind: 'number',
@@ -226,9 +220,8 @@ export const ownSettings = {
     max: 1024,
     rare: true,
     why:
-      'How many programs may follow events at the same time (GET /v1/events), and as many ' +
-      'again the records of the ring (GET /v1/watch). The agent keeps up to 256 KiB for a ' +
-      'program that reads too slowly.',
+      'Maximum number of clients of GET /v1/events, and separately of GET /v1/watch. Up to 256 ' +
+      'KiB is buffered for each slow client.',
   },
   consul: {
     kind: 'text',
@@ -237,9 +230,8 @@ export const ownSettings = {
     default: '',
     problem: (value) => (value === '' ? undefined : addressProblem(value)),
     why:
-      "Where Patroni finds the part of Consul's API that it uses, so that PostgreSQL fails " +
-      'over without another store. Without this setting that API is off. As with --api, other ' +
-      'hosts are let in only with --tokens-file or --api-open.',
+      'Address for the Consul-compatible API, as used by Patroni; disabled by default. Other ' +
+      'hosts are served only with --tokens-file or --api-open.',
   },
   dns: {
     kind: 'text',
@@ -248,8 +240,8 @@ export const ownSettings = {
     default: '',
     problem: (value) => (value === '' ? undefined : addressProblem(value)),
     why:
-      'Where to answer DNS, with UDP and TCP: web.murmur.internal has the addresses of the services named web ' +
-      'that are up. Without this setting no DNS is answered. See docs/services.md.',
+      'Address for the DNS server (UDP and TCP); disabled by default. web.murmur.internal ' +
+      'resolves to the healthy instances of the service web.',
   },
   dnsZone: {
     kind: 'text',
@@ -259,8 +251,8 @@ export const ownSettings = {
     problem: (value) =>
       /^([a-z0-9-]{1,63}\.)*[a-z0-9-]{1,63}$/i.test(value)
         ? undefined
-        : `${JSON.stringify(value)} is no domain, give one such as murmur.internal`,
-    why: 'The domain that --dns answers for. Questions about others are refused.',
+        : `${JSON.stringify(value)} is not a domain; expected one such as murmur.internal`,
+    why: 'Domain that the DNS server serves. Queries for other domains are refused.',
   },
   keyring: {
     kind: 'text',
@@ -268,18 +260,17 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Keys with which agents encrypt their messages to each other; the same file for all ' +
-      'agents of a cluster, made by murmur key new. The agent reads the file again when it ' +
-      'changes. Without a keyring, whoever reaches the port of an agent can speak as a member.',
+      'File of keys that encrypt traffic between agents, created by `murmur key new` and ' +
+      'reloaded on change. All agents need the same keys. Without it, anyone who can reach the ' +
+      'bind address can act as a member.',
   },
   encryption: {
     kind: 'choice',
     default: 'auto',
     choices: ['auto', 'off', 'accept', 'prefer', 'require'],
     why:
-      'What the keyring is used for. accept: receive encrypted messages, send plain ones. ' +
-      'prefer: send encrypted messages, still receive plain ones. require: encrypted messages ' +
-      'only. auto: what the keyring file says, else require.',
+      'accept: send plaintext, receive both. prefer: send encrypted, receive both. require: ' +
+      'encrypted only. auto: the mode in the keyring file, otherwise require.',
   },
   config: {
     kind: 'text',
@@ -287,9 +278,7 @@ export const ownSettings = {
     single: true,
     shape: 'FILE',
     default: '',
-    why:
-      'A .yaml, .yml or .json file with these same names. Variables and flags win over the ' +
-      'file.',
+    why: 'YAML or JSON file of settings. Environment variables and flags override it.',
   },
   program: {
     kind: 'text',
@@ -297,8 +286,8 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'A module of yours that runs inside `murmur agent`. Its default export is called with ' +
-      'the agent, as `runAgent` returns it.',
+      'JavaScript module to run inside `murmur agent`. Its default export is called with the ' +
+      'running agent.',
   },
   healthFile: {
     kind: 'text',
@@ -308,9 +297,8 @@ export const ownSettings = {
     default: '',
     rare: true,
     why:
-      'A file that says `ready`, or why this agent is not ready, for a health check that does ' +
-      'not ask the API, such as that of a container. It is written every 2 s; if it is older ' +
-      'than 30 s, the agent stands still.',
+      'File that the agent rewrites every 2 s with `ready` or the reason why it is not, for ' +
+      'container health checks. If it is older than 30 s, the agent is hung.',
   },
   record: {
     kind: 'text',
@@ -319,9 +307,8 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Writes everything that reaches this node to FILE, for `murmur replay`; full segments ' +
-      'become FILE.1, FILE.2 and so on. The recording has the contents of the packets: protect ' +
-      'it like the network.',
+      'Records all inputs of this node for `murmur replay`; full segments become FILE.1, FILE.2 ' +
+      'and so on. A recording contains packet contents, so protect it.',
   },
   recordSize: {
     kind: 'number',
@@ -330,7 +317,7 @@ export const ownSettings = {
     min: 1,
     max: 1024,
     rare: true,
-    why: 'Size at which a segment of the recording ends and the next begins.',
+    why: 'Size at which the recording starts a new segment.',
   },
   recordKeep: {
     kind: 'number',
@@ -339,14 +326,14 @@ export const ownSettings = {
     min: 1,
     max: 1000,
     rare: true,
-    why: 'How many segments of the recording are kept, including the one being written.',
+    why: 'Number of recording segments to keep, including the current one.',
   },
   kv: {
     kind: 'flag',
     default: false,
     why:
-      'Keeps rows in this agent: a small key-value store, replicated over the ring. Start all ' +
-      'agents of a cluster with it, or none.',
+      'Enables the built-in replicated key-value store. Set it on all agents of a cluster or on ' +
+      'none.',
   },
   storage: {
     kind: 'text',
@@ -355,49 +342,50 @@ export const ownSettings = {
     default: '',
     problem: (value) => socketPathProblem(socketIn(value) ?? ''),
     why:
-      'The engine that keeps the rows, with --kv: a module whose default export opens it, or ' +
-      'unix:PATH for an engine in another process. By default LevelDB. Each agent may have ' +
-      'another engine.',
+      'Storage engine for --kv: a module whose default export opens it, or unix:PATH for ' +
+      'another process. LevelDB by default. Agents may use different engines.',
   },
   ownData: {
+    name: 'externalData',
     kind: 'flag',
     default: false,
     why:
-      'A data plane of your own runs beside this agent. Movements of ranges wait until it ' +
-      'confirms over the API that it has copied them.',
+      "Declares that an external data plane stores this node's data. Range transfers wait until " +
+      'it confirms them through the API.',
   },
   copyRate: {
+    name: 'streamThroughput',
     kind: 'number',
     unit: 'MiB/s',
     default: 32,
     min: 0,
     max: 100000,
     why:
-      'Most MiB of rows that this node receives, and sends, in a second while ranges move; 0 ' +
-      'for no limit. With more, ranges move sooner. If clients need the processor, the agent ' +
-      'lowers the rate by itself, down to a sixteenth.',
+      'Rate limit for streaming rows to and from this node when ranges move; 0 for none. If ' +
+      'clients need the CPU, the agent throttles further, down to 1/16 of it.',
   },
   copyLinkRate: {
+    name: 'streamPeerThroughput',
     kind: 'number',
     unit: 'MiB/s',
     default: 0,
     min: 0,
     max: 100000,
     rare: true,
-    why:
-      'Most MiB of rows received from any one node in a second; 0 for no limit besides ' +
-      'copyRate.',
+    why: 'Rate limit for streaming from any one node; 0 applies only streamThroughput.',
   },
   copyParallel: {
+    name: 'streamConcurrency',
     kind: 'number',
     unit: 'ranges',
     default: 4,
     min: 1,
     max: 64,
     rare: true,
-    why: 'How many ranges are copied at a time; each takes up to about 4 MiB of memory.',
+    why: 'Number of ranges streamed at once. Each uses up to about 4 MiB of memory.',
   },
   dataReserve: {
+    name: 'minFreeDisk',
     kind: 'number',
     unit: 'MiB',
     default: 256,
@@ -405,8 +393,8 @@ export const ownSettings = {
     max: 1048576,
     rare: true,
     why:
-      'Free room that must stay on the disk. With less, rows are refused and movements wait, ' +
-      'so that the store can still compact its files.',
+      'Disk space to keep free for compaction. Below it, writes are rejected and streaming ' +
+      'pauses.',
   },
   lockTtl: {
     kind: 'number',
@@ -417,36 +405,36 @@ export const ownSettings = {
     max: 60_000,
     rare: true,
     why:
-      'If the host of this agent dies, others get its locks after this time. With less, others ' +
-      'take over sooner, but the agent also loses its locks by a shorter pause.',
+      "Lease time of this agent's locks: if its host dies, they are released after this time. A " +
+      'shorter lease fails over sooner, but is lost in a shorter pause.',
   },
   keepLocks: {
     kind: 'flag',
     default: false,
     rare: true,
     why:
-      'If the process of this agent dies, others get its locks only after lockTtl, and no shell waits for its end. For ' +
-      'programs whose child processes go on with the work.',
+      "If the agent's process dies, holds its locks until lockTtl expires instead of releasing " +
+      'them at once. For applications whose child processes keep working.',
   },
   profile: {
     kind: 'choice',
     default: 'lan',
     choices: ['lan', 'calm', 'wan'],
     why:
-      'How fast failures are declared. lan is fast, calm tolerates longer pauses, wan also ' +
-      'tolerates slow links.',
+      'Preset for failure detection: lan is fast, calm tolerates longer pauses, wan also ' +
+      'tolerates high latency.',
   },
   logFormat: {
     kind: 'choice',
     default: 'text',
     choices: ['text', 'json'],
-    why: 'json writes each event and each message as one line of JSON.',
+    why: 'Log format; json writes one object per line.',
   },
   logLevel: {
     kind: 'choice',
     default: 'info',
     choices: ['error', 'warn', 'info', 'debug'],
-    why: 'Least severe level that is logged.',
+    why: 'Minimum severity to log.',
   },
   logFile: {
     kind: 'text',
@@ -455,8 +443,8 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Writes the log to FILE, and only errors to standard error too. Former files are named FILE.1, FILE.2 and so on. ' +
-      'logrotate may rotate FILE instead.',
+      'Logs to FILE; errors also go to standard error. Rotated files are named FILE.1, FILE.2 ' +
+      'and so on. logrotate works too.',
   },
   logSize: {
     kind: 'number',
@@ -465,7 +453,7 @@ export const ownSettings = {
     min: 0,
     max: 1_000_000,
     rare: true,
-    why: 'Size at which the next log file begins; 0 for no limit.',
+    why: 'Size at which the log file is rotated; 0 for no limit.',
   },
   logAge: {
     kind: 'number',
@@ -474,9 +462,7 @@ export const ownSettings = {
     min: 0,
     max: 3650,
     rare: true,
-    why:
-      'Days after which the next log file begins, at midnight UTC: 1 for a file each day, 7 for one each week; 0 for ' +
-      'no limit.',
+    why: 'Age at which the log file is rotated, at midnight UTC; 0 for no limit.',
   },
   logKeep: {
     kind: 'number',
@@ -485,7 +471,7 @@ export const ownSettings = {
     min: 1,
     max: 1000,
     rare: true,
-    why: 'How many former log files are kept.',
+    why: 'Number of rotated log files to keep.',
   },
 } as const satisfies Declarations
 
@@ -525,27 +511,27 @@ const SOCKET_PATH_BYTES = 103
 
 function socketPathProblem(path: string): string | undefined {
   return utf8Length(path) > SOCKET_PATH_BYTES
-    ? `the path of a socket has at most ${SOCKET_PATH_BYTES} bytes, give a shorter one`
+    ? `the socket path is too long; the limit is ${SOCKET_PATH_BYTES} bytes`
     : undefined
 }
 
 function nameProblem(value: string): string | undefined {
   const size = utf8Length(value)
-  if (size < 1 || size > NAME_MAX) return `${size} bytes long, give 1 to ${NAME_MAX} bytes`
-  if (/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)) return 'holds control characters, give printable text'
-  return value.trim() === value ? undefined : 'begins or ends with a space, give it without'
+  if (size < 1 || size > NAME_MAX) return `is ${size} bytes long; expected 1 to ${NAME_MAX} bytes`
+  if (/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)) return 'must not contain control characters'
+  return value.trim() === value ? undefined : 'must not begin or end with a space'
 }
 
 function addressProblem(value: string): string | undefined {
   if (splitAddress(value) !== undefined) return undefined
   const given = JSON.stringify(value)
-  return `${given} is not valid, give HOST:PORT, port 0 to 65535, IPv6 as [::1]:7946`
+  return `${given} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
 }
 
 function apiProblem(value: string): string | undefined {
   const place = value === 'off' ? undefined : apiPlace(value)
   if (value.startsWith('unix:') && place === undefined)
-    return `${JSON.stringify(value)} is not valid, give a path with a slash, such as unix:./murmur.sock`
+    return `${JSON.stringify(value)} is not valid; expected a path with a slash, such as unix:./murmur.sock`
   if (place === undefined) return value === 'off' ? undefined : addressProblem(value)
   return 'path' in place ? socketPathProblem(place.path) : undefined
 }
@@ -554,16 +540,17 @@ function apiProblem(value: string): string | undefined {
 function codeProblem(value: string): string | undefined {
   return value === '' || !isCode(value) || readJoinCode(value) !== undefined
     ? undefined
-    : 'the code is not whole, copy it again from `murmur cluster code`'
+    : 'the join token is incomplete or mistyped; copy it again from `murmur cluster join-token`'
 }
 
 function seedProblem(value: string): string | undefined {
   if (value.startsWith('srv:')) {
     return srvName(value) === undefined
-      ? `${JSON.stringify(value)} is not valid, give srv:_NAME._udp.DOMAIN`
+      ? `${JSON.stringify(value)} is not valid; expected srv:_NAME._udp.DOMAIN`
       : undefined
   }
-  if (splitAddress(value)?.port === 0) return `${JSON.stringify(value)} has port 0, give 1 to 65535`
+  if (splitAddress(value)?.port === 0)
+    return `${JSON.stringify(value)} has port 0; expected 1 to 65535`
   return addressProblem(value)
 }
 

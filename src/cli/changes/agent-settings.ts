@@ -1,4 +1,5 @@
 /** `murmur config` with --node: the settings of one agent that can change while it runs. */
+import { findKey, type Declarations } from '../../base/settings.js'
 import { shellWord } from '../../base/shell-word.js'
 import { allShown, shown } from '../../base/shown.js'
 import { liveSettings } from '../../agent/configuration/live-settings.js'
@@ -25,7 +26,9 @@ export async function getOfAgent(
   const found = await settingsAt(await urlOf(options, ['get', name], context), name)
   const text = options.json
     ? JSON.stringify(name === undefined ? { settings: found } : found[0], null, 2)
-    : settingLines(allShown(found)).join('\n')
+    : settingLines(allShown(found.map((each) => ({ ...each, name: displayName(each.name) })))).join(
+        '\n',
+      )
   context.out.write(`${text}\n`)
 }
 
@@ -42,7 +45,7 @@ export async function setOfAgent(
   else await ask(url, 'PUT /v1/settings/:name', { name, body: value })
   const [now] = await settingsAt(url, name)
   const lasting = value === undefined ? 'again, as it was started' : 'until its agent ends'
-  const text = `${name} of ${shown(options.node ?? '')} is ${String(now?.value)} ${lasting}.`
+  const text = `${displayName(name)} of ${shown(options.node ?? '')} is ${String(now?.value)} ${lasting}.`
   context.out.write(`${options.json ? JSON.stringify(now, null, 2) : text}\n`)
 }
 
@@ -50,12 +53,23 @@ export async function setOfAgent(
 export function checkOfCluster(given: string): void {
   const name = settingName(given)
   if (Object.hasOwn(liveSettings, name))
-    throw wrongUse(`${name} is a setting of each agent: name one with --node NODE.`)
+    throw wrongUse(`${displayName(name)} is set per agent: add --node NODE.`)
 }
 
-/** The name of a setting, which may be given as its flag: `--log-level` is `logLevel`. */
+/**
+ * The key by which the API of every release knows a setting. It may be given by its documented name
+ * or as a flag: `--stream-throughput` is `copyRate`.
+ */
 function settingName(given: string): string {
-  return given.replace(/^--/, '').replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
+  const name = given
+    .replace(/^--/, '')
+    .replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
+  return findKey(liveSettings, name) ?? name
+}
+
+function displayName(key: string): string {
+  const declarations: Declarations = liveSettings
+  return declarations[key]?.name ?? key
 }
 
 async function settingsAt(url: string, given?: string): Promise<ConfigAnswer['settings']> {
@@ -63,8 +77,8 @@ async function settingsAt(url: string, given?: string): Promise<ConfigAnswer['se
   if (given === undefined) return settings
   const found = settings.filter(({ name }) => name === settingName(given))
   if (found.length > 0) return found
-  const names = settings.map(({ name }) => name).join(', ')
-  throw wrongUse(`There is no such setting of a running agent as ${shown(given)}: it has ${names}.`)
+  const names = settings.map(({ name }) => displayName(name)).join(', ')
+  throw wrongUse(`${shown(given)} is not a runtime setting of this agent. It has: ${names}.`)
 }
 
 /** @param words of the call, after `config` */

@@ -5,6 +5,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { actionOf, apiOption, jsonOption, type Work } from '../asking.js'
 import type { CommandContext } from '../command-context.js'
+import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
 import type { CodeOptions } from './join-code.js'
@@ -52,14 +53,14 @@ export function changeCommands(program: Command, context: CommandContext): void 
   const cluster = program.command('cluster').description('the ring as a whole')
   command<Pick<Changes.ChangeOptions, 'wait'>>(
     cluster,
-    'found',
+    'bootstrap',
     'found the ring with those who are here now',
     (changes, options) => changes.found(options, context),
   )
     .option('--wait', 'return when the ring is there, which takes a few seconds')
     .addHelpText('after', FOUND_NOTES)
   cluster
-    .command('code')
+    .command('join-token')
     .description('show the line with which further hosts join')
     .addOption(new Option('--api <HOST:PORT>', 'an agent of this host; a URL or a name such as n2'))
     .option('-q, --quiet', 'the code alone')
@@ -89,6 +90,7 @@ export function changeCommands(program: Command, context: CommandContext): void 
       const { recover } = await import('./recover.js')
       await recover(options, context)
     })
+  addDeprecatedCommands(cluster, { bootstrap: 'found', 'join-token': 'code' })
   command(
     program,
     'join',
@@ -204,16 +206,19 @@ function memberCommands(program: Command, context: CommandContext): void {
 }
 
 function movementCommands(program: Command, context: CommandContext): void {
-  change<{ bar?: number }>(
+  const rebalance = change<{ bar?: number }>(
     program,
     'rebalance',
     'balance the ring by moving tokens',
     (changes, { bar = 1.05, ...options }) =>
       changes.changeRing({ kind: 'rebalance', bar }, options, context),
-  ).option(
-    '--bar <RATIO>',
-    'how much over the mean of its rack a node may hold (default 1.05)',
-    barOf,
+  )
+  addRenamedOption(
+    rebalance,
+    new Option(
+      '--max-imbalance <RATIO>',
+      "highest ratio of a node's ownership to its rack's mean (default 1.05)",
+    ).argParser(barOf),
   )
   change(
     program,

@@ -89,21 +89,21 @@ test('every mistake is told at once, each with its place and what is valid', asy
       flags: { config: 'conf.yml', bind: '127.0.0.1', probePeriod: 'soon', dc: '' },
     }),
   ).toEqual([
-    'conf.yml: tokns: there is no such setting, did you mean tokens?',
-    'conf.yml: profile: "fast" is not valid, give one of lan, calm, wan',
-    'MURMUR_DTA_DIR: there is no such variable, did you mean MURMUR_DATA_DIR?',
-    'MURMUR_SEEDS: "nowhere" is not valid, give HOST:PORT, port 0 to 65535, IPv6 as [::1]:7946',
-    'MURMUR_TOKENS: "0" is not valid, give 1 to 1024 tokens',
-    '--bind: "127.0.0.1" is not valid, give HOST:PORT, port 0 to 65535, IPv6 as [::1]:7946',
-    '--dc: 0 bytes long, give 1 to 64 bytes',
-    '--probe-period: "soon" is not valid, give 50 to 60000 ms',
+    'conf.yml: tokns: unknown setting, did you mean tokens?',
+    'conf.yml: profile: "fast" is not valid; expected one of lan, calm, wan',
+    'MURMUR_DTA_DIR: unknown variable, did you mean MURMUR_DATA_DIR?',
+    'MURMUR_SEEDS: "nowhere" is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)',
+    'MURMUR_TOKENS: "0" is not valid; expected 1 to 1024 tokens',
+    '--bind: "127.0.0.1" is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)',
+    '--dc: is 0 bytes long; expected 1 to 64 bytes',
+    '--probe-period: "soon" is not valid; expected 50 to 60000 ms',
   ])
 })
 
 test('a variable that released builds left alone is warned of, though it is like a later one', async () => {
   expect(await load({ env: { MURMUR_NS: 'prod' } })).toMatchObject({
     kind: 'settled',
-    warnings: ['MURMUR_NS: there is no such variable, did you mean MURMUR_DNS?'],
+    warnings: ['MURMUR_NS: unknown variable, did you mean MURMUR_DNS?'],
   })
   // Released builds had 93 settings: one that is added may not stop an agent by its likes.
   const likes = Object.entries<Setting>(agentSettings).map(([key, setting]): [string, string] => [
@@ -116,7 +116,7 @@ test('a variable that released builds left alone is warned of, though it is like
 
 test('a flag that does not exist is a problem', async () => {
   expect(await problems({ flags: { seds: 'a:1' } })).toEqual([
-    '--seds: there is no such setting, did you mean seeds?',
+    '--seds: unknown setting, did you mean seeds?',
   ])
 })
 
@@ -129,11 +129,7 @@ test.each([
   ['conf.json', '{', /^conf\.json: /],
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
   ['conf.yaml', '- a', 'conf.yaml: give settings as names with values'],
-  [
-    'conf.yaml',
-    'config: other.yaml',
-    /^conf\.yaml: config \(in a file\): there is no such setting/,
-  ],
+  ['conf.yaml', 'config: other.yaml', /^conf\.yaml: config \(in a file\): unknown setting/],
 ])('a file %s holding %j is refused in one sentence', async (config, file, says) => {
   const told = await problems({ file, flags: { config } })
   expect(told).toHaveLength(1)
@@ -194,7 +190,7 @@ test('an address that stands for every address is nothing to advertise', async (
 })
 
 test('a socket for the API is a path', async () => {
-  const says = /unix:x\.sock" is not valid, give a path with a slash/
+  const says = /unix:x\.sock" is not valid; expected a path with a slash/
   expect(await problems({ flags: { api: 'unix:x.sock' } })).toEqual([expect.stringMatching(says)])
 })
 

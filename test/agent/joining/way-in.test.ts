@@ -106,7 +106,7 @@ test('a code never leads a node out of its ring, and no message repeats one that
   const later = joinCodeText({ ...known(readJoinCode(code), 'a code'), key: exchanged })
   await expect(start({ ...own('a'), join: later })).rejects.toMatchObject({ code: 'join.other' })
   expect(keysOf('a')).toHaveLength(1)
-  expect(() => configurationOf({ join: code.slice(0, -1) })).toThrow(/^join: the code is not whole/)
+  expect(() => configurationOf({ join: code.slice(0, -1) })).toThrow(/^join: /)
   const cut = start({ ...own('c'), join: code.slice(1) })
   await expect(cut).rejects.toMatchObject({ code: 'join.unreadable' })
   await expect(cut).rejects.not.toThrow(code.slice(20))

@@ -83,7 +83,7 @@ describe('protocols with settings of their own', () => {
     ['swim:suspicionMlt=4', 'did you mean suspicionMult?'],
     ['swim:suspicionMaxTimeoutMult=4', 'swim has no part that uses it, lifeguard has'],
     ['murmur:suspicionMult=4', 'murmur simulate protocols lists them'],
-    ['swim:k=99', 'indirectChecks: "99" is not valid, give 0 to 16 members'],
+    ['swim:k=99', 'indirectChecks: "99" is not valid; expected 0 to 16 members'],
     ['casandra', 'did you mean cassandra?'],
     ['rapid:H=11', 'give L <= H <= K, not 3, 11 and 10'],
     ['phi-accrual:treshold=3', 'threshold'],

@@ -1,0 +1,161 @@
+/** Generates the reference of all commands and flags: docs/cli.md and the book's appendix. */
+import type { Command, Option } from 'commander'
+import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { agentSettings } from '../../src/agent/configuration/settings.js'
+import { findKey } from '../../src/base/settings.js'
+import { ownContext } from '../../src/cli/command-context.js'
+import { DEPRECATED_HEADING } from '../../src/cli/deprecated-names.js'
+import { buildProgram } from '../../src/cli/program.js'
+
+/** A flag that at least this many commands declare identically is described only once. */
+const MIN_COMMANDS_PER_SHARED_FLAG = 3
+
+const INTRODUCTION = `# Command reference
+
+<!-- Generated from the commands' declarations. Edit those, then run: npm run references -->
+
+\`--help\` after any command shows its arguments and examples. Commands exit with 0 on success, 1 on
+failure and 2 on a usage error; \`murmur lock\` passes on the exit code of the command that it runs.
+
+Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`./.murmur\`, or else
+127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names.`
+
+export function commandsPage(): string {
+  const context = ownContext()
+  const program = buildProgram(context)
+  addSimulations(program, context)
+  const commands = listDescendants(program)
+  const shared = findSharedOptions(commands)
+  const sections = [
+    INTRODUCTION,
+    '## Shared flags',
+    optionTable([...shared.values()]),
+    ...commands.flatMap((command) => commandSection(command, shared)),
+    '## Deprecated aliases',
+    'These former names still work. For flags of the agent, see [Settings](settings.md#deprecated-names).',
+    aliasTable(commands),
+  ]
+  return `${sections.join('\n\n')}\n`
+}
+
+/** All visible commands below `parent`, in the order of the help. */
+function listDescendants(parent: Command): Command[] {
+  return listSubcommands(parent).flatMap((command) => [command, ...listDescendants(command)])
+}
+
+function listSubcommands(parent: Command): Command[] {
+  const visible = parent.createHelp().visibleCommands(parent)
+  return visible.filter((command) => command.name() !== 'help')
+}
+
+function fullName(command: Command): string {
+  return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`
+}
+
+/** Flags of `murmur agent` that are settings have their own page. */
+function isSetting(command: Command, option: Option): boolean {
+  return command.name() === 'agent' && findKey(agentSettings, option.attributeName()) !== undefined
+}
+
+function isDeprecated(option: Option): boolean {
+  return option.helpGroupHeading === DEPRECATED_HEADING
+}
+
+function listOptions(command: Command): Option[] {
+  return command.options.filter(
+    (option) => !option.hidden && !isDeprecated(option) && !isSetting(command, option),
+  )
+}
+
+/** For each flag, its most common declaration, if enough commands share it. */
+function findSharedOptions(commands: readonly Command[]): ReadonlyMap<string, Option> {
+  const all = commands.flatMap(listOptions)
+  const countUses = (option: Option): number => all.filter((each) => isSame(each, option)).length
+  const shared = new Map<string, Option>()
+  for (const option of all) {
+    const best = shared.get(option.name())
+    const needed = best === undefined ? MIN_COMMANDS_PER_SHARED_FLAG : countUses(best) + 1
+    if (countUses(option) >= needed) shared.set(option.name(), option)
+  }
+  return shared
+}
+
+function isSame(a: Option, b: Option | undefined): boolean {
+  return a.flags === b?.flags && a.description === b.description
+}
+
+function commandSection(command: Command, shared: ReadonlyMap<string, Option>): string[] {
+  const name = fullName(command)
+  const isTopLevel = command.parent?.parent === null
+  const usage = command.registeredArguments.map((argument) => {
+    const word = `${argument.name()}${argument.variadic ? '...' : ''}`
+    return argument.required ? `<${word}>` : `[${word}]`
+  })
+  const options = listOptions(command)
+  const own = options.filter((option) => !isSame(option, shared.get(option.name())))
+  const sentences = [
+    toSentence(command.description()),
+    usage.length === 0 ? '' : `Arguments: \`${usage.join(' ')}\`.`,
+    command.name() === 'agent' ? 'Every [agent setting](settings.md) is also a flag.' : '',
+    sharedFlagsSentence(command, shared),
+  ]
+  return [
+    `${isTopLevel ? '##' : '###'} ${name}`,
+    sentences.filter((sentence) => sentence !== '').join(' '),
+    ...(own.length === 0 ? [] : [optionTable(own)]),
+  ]
+}
+
+/** A list longer than this is printed for the first of several sibling commands only. */
+const MAX_REPEATED_FLAGS = 8
+
+function sharedFlagsSentence(command: Command, shared: ReadonlyMap<string, Option>): string {
+  const listFlags = (each: Command): string[] =>
+    listOptions(each)
+      .filter((option) => isSame(option, shared.get(option.name())))
+      .map((option) => `\`${option.long ?? option.flags}\``)
+  const flags = listFlags(command)
+  if (flags.length === 0) return ''
+  const first = command.parent?.commands.find((each) => listFlags(each).join() === flags.join())
+  return flags.length > MAX_REPEATED_FLAGS && first !== undefined && first !== command
+    ? `Shared flags as for \`${first.name()}\`.`
+    : `Flags: ${flags.join(', ')}.`
+}
+
+function toSentence(description: string): string {
+  const text = `${description.charAt(0).toUpperCase()}${description.slice(1)}`
+  return /[.?]$/.test(text) ? text : `${text}.`
+}
+
+function optionTable(options: readonly Option[]): string {
+  const rows = options.map((option) => {
+    const text = option.description + describeValues(option)
+    const description = text.replaceAll('|', '\\|').replaceAll('<', '&lt;')
+    return `| \`${option.flags.replaceAll('|', '\\|')}\` | ${description} |`
+  })
+  return ['| Flag | Description |', '|---|---|', ...rows].join('\n')
+}
+
+/** The choices and the default, which commander adds to the help by itself. */
+function describeValues({ argChoices, flags, defaultValue }: Option): string {
+  const fallback: unknown = defaultValue
+  const hasDefault = typeof fallback === 'string' || typeof fallback === 'number'
+  const notes = [
+    ...(argChoices === undefined || flags.includes('|') ? [] : [argChoices.join(', ')]),
+    ...(hasDefault ? [`default ${fallback}`] : []),
+  ]
+  return notes.length === 0 ? '' : ` (${notes.join('; ')})`
+}
+
+function aliasTable(commands: readonly Command[]): string {
+  const rows = commands.flatMap((command) => [
+    ...command.aliases().map((alias) => {
+      const name = fullName(command)
+      return `| \`${name.replace(/\S+$/, alias)}\` | same as ${name} |`
+    }),
+    ...command.options
+      .filter((option) => isDeprecated(option) && !isSetting(command, option))
+      .map((option) => `| \`${option.long ?? ''}\` | ${option.description} |`),
+  ])
+  return ['| Former name | Meaning |', '|---|---|', ...new Set(rows)].join('\n')
+}

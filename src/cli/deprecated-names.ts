@@ -1,0 +1,61 @@
+/**
+ * Former names of flags and commands. They keep working, and help lists them apart from the current
+ * names. Settings declare their former names themselves: see `name` in `base/settings.ts`.
+ */
+import { Option, type Command } from 'commander'
+import { wrongUse } from './failure.js'
+
+/** The former flag of each renamed flag. */
+const FORMER_FLAGS: Readonly<Record<string, string>> = {
+  '--max-imbalance': '--bar',
+  '--consistency': '--level',
+  '--fencing-token': '--fence',
+}
+
+export const DEPRECATED_HEADING = 'Deprecated aliases:'
+
+/** An option that takes the same values as `current`, under its former flag. */
+export function deprecatedOption(current: Option, formerFlag: string): Option {
+  const flag = current.long ?? ''
+  const alias = new Option(current.flags.replace(flag, formerFlag), `same as ${flag}`)
+  if (current.parseArg !== undefined) alias.argParser(current.parseArg)
+  return alias.helpGroup(DEPRECATED_HEADING).hideHelp(current.hidden)
+}
+
+/**
+ * Adds a renamed option together with its former flag. The action finds the value under the former
+ * name, whichever flag was given. Giving both with different values is a usage error.
+ */
+export function addRenamedOption(command: Command, current: Option): Command {
+  const flag = current.long ?? ''
+  const formerFlag = FORMER_FLAGS[flag]
+  if (formerFlag === undefined) throw new TypeError(`${flag} has no former name`)
+  const alias = deprecatedOption(current, formerFlag)
+  const attribute = alias.attributeName()
+  current.attributeName = () => attribute
+  const given = new Map<Option, unknown>()
+  for (const option of [current, alias]) {
+    command.addOption(option).on(`option:${option.name()}`, () => {
+      given.set(option, command.getOptionValue(attribute))
+      if (new Set(given.values()).size > 1)
+        throw wrongUse(
+          `${formerFlag} is a deprecated alias of ${flag}, which has a different value. Remove one.`,
+        )
+    })
+  }
+  return command
+}
+
+/** Keeps the former names of subcommands working. @param formerNames by current name */
+export function addDeprecatedCommands(
+  parent: Command,
+  formerNames: Readonly<Record<string, string>>,
+): void {
+  const lines = parent.commands.flatMap((command) => {
+    const former = formerNames[command.name()]
+    if (former === undefined) return []
+    command.alias(former)
+    return [`  ${former.padEnd(8)}  same as ${command.name()}\n`]
+  })
+  parent.addHelpText('after', `\n${DEPRECATED_HEADING}\n${lines.join('').trimEnd()}`)
+}

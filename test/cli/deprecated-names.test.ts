@@ -1,0 +1,185 @@
+/** Renamed settings, flags and commands: both names have the same effect wherever one is accepted. */
+import { describe, expect, test } from '@jest/globals'
+import type { Command } from 'commander'
+import { configurationsFor, withSettings } from '../../simulations/laboratory/plan.js'
+import { readScenario } from '../../simulations/laboratory/scenario-file.js'
+import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
+import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
+import { agentSettings } from '../../src/agent/configuration/settings.js'
+import { acceptedNames, environmentName, flagName, settle } from '../../src/base/settings.js'
+import type { Setting } from '../../src/base/settings.js'
+import { agentCommand } from '../../src/cli/agent-command.js'
+import { bareProgram } from '../../src/cli/bare-program.js'
+import { buildProgram } from '../../src/cli/program.js'
+import { run } from '../../src/cli/run.js'
+import { gossipSettings, settingsFor } from '../../src/gossip/settings.js'
+import { FakeWorld } from './fake-world.js'
+
+type Given = Readonly<Record<string, unknown>>
+
+/** Each renamed setting with a valid value other than its default. */
+const renamed = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) => {
+  if (setting.name === undefined) return []
+  const usual = setting.default
+  const value =
+    setting.kind === 'number' ? (usual === setting.max ? setting.min : setting.max) : usual !== true
+  return [{ key, name: setting.name, value, usual }]
+})
+
+async function load(flags: Given, env: Record<string, string> = {}, file: Given = {}) {
+  const readFile = (): Promise<string> => Promise.resolve(JSON.stringify(file))
+  const loaded = await loadConfiguration({ flags: { ...flags, config: 'a.json' }, env, readFile })
+  if (loaded.kind === 'refused') throw new RangeError(loaded.problems.join('\n'))
+  return loaded.configuration
+}
+
+async function parseAgentFlags(given: Given): Promise<Given> {
+  const world = new FakeWorld()
+  const program = bareProgram(world)
+  let parsed: Given = {}
+  agentCommand(program, world, (flags) => {
+    parsed = flags
+    return Promise.resolve()
+  })
+  const args = Object.entries(given).map(([name, value]) => `${flagName(name)}=${String(value)}`)
+  await program.parseAsync(['agent', ...args], { from: 'user' })
+  return parsed
+}
+
+const toEnvironment = (given: Given): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [environmentName(name), String(value)]),
+  )
+
+const toAssignments = (given: Given): string[] =>
+  Object.entries(given).map(([name, value]) => `${name}=${String(value)}`)
+
+function readSettingsOfScenario(settings: Given) {
+  const read = readScenario({ nodes: 3, settings }, 'test')
+  if (read.kind === 'broken') throw new RangeError(JSON.stringify(read.problems))
+  return read.scenarioOf(1)
+}
+
+/** Each way to give settings, as a function from the input to the resulting values by key. */
+const SOURCES: [string, object, (given: Given) => object | Promise<object>][] = [
+  ['flags', agentSettings, async (given) => load(await parseAgentFlags(given))],
+  ['environment variables', agentSettings, (given) => load({}, toEnvironment(given))],
+  ['the settings file', agentSettings, (given) => load({}, {}, given)],
+  ['configurationOf', agentSettings, (given) => configurationOf(given)],
+  ['settingsFor', gossipSettings, (given) => settingsFor('wan', given)],
+  ['a scenario file', gossipSettings, (given) => readSettingsOfScenario(given).settings],
+  [
+    'simulate --set',
+    gossipSettings,
+    (given) =>
+      withSettings(readSettingsOfScenario({}), { seed: 1, set: toAssignments(given) }).settings,
+  ],
+  [
+    'simulate --compare',
+    gossipSettings,
+    (given) => configurationsFor(`murmur:${toAssignments(given).join()}`, 3)[1]?.settings ?? {},
+  ],
+]
+
+describe.each(SOURCES)('renamed settings in %s', (_, table, apply) => {
+  const cases = renamed.filter(({ key }) => key in table)
+  const expected = Object.fromEntries(cases.map(({ key, value }) => [key, value]))
+  const documented = Object.fromEntries(cases.map(({ name, value }) => [name, value]))
+
+  test.each([
+    ['the former name', expected],
+    ['the documented name', documented],
+    ['both names with the same value', { ...expected, ...documented }],
+  ])('are applied under %s', async (_name, given) => {
+    expect(await apply(given)).toMatchObject(expected)
+  })
+
+  test('are rejected if the two names have different values', async () => {
+    const given = { relays: 1, indirectProbes: 2 }
+    await expect((async () => apply(given))()).rejects.toThrow(/relays.*indirectProbes/i)
+  })
+})
+
+test('every renamed setting reports a conflict under its former name', () => {
+  for (const { key, name, value, usual } of renamed) {
+    const { problems } = settle(agentSettings, { [key]: value, [name]: usual })
+    expect(problems.map(({ setting }) => setting)).toEqual([key])
+  }
+})
+
+test('no name of a setting is accepted for two settings', () => {
+  const names = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    acceptedNames(key, setting),
+  )
+  expect(new Set(names).size).toBe(names.length)
+})
+
+test('a flag overrides the file, whichever name each of them uses', async () => {
+  expect(await load({ copyRate: 1 }, {}, { streamThroughput: 2 })).toMatchObject({ copyRate: 1 })
+  expect(await load({ streamThroughput: 1 }, {}, { copyRate: 2 })).toMatchObject({ copyRate: 1 })
+})
+
+test('a documented name overrides the profile, and has a type', () => {
+  const configuration = configurationOf({ profile: 'wan', maxProbeTimeout: 900, ballotTimeout: 70 })
+  expect(configuration).toMatchObject({ gossip: { ackCap: 900 }, ring: { ballotPatience: 70 } })
+  // @ts-expect-error a string that is no number
+  expect(() => configurationOf({ streamThroughput: 'fast' })).toThrow(RangeError)
+})
+
+test.each(['streamThroughput', 'copyRate'])('a running agent sets and resets %s', (name) => {
+  const rates: number[] = []
+  const followers = { logLevel: undefined, copyRate: (rate: number) => void rates.push(rate) }
+  const live = new LiveSettings({ logLevel: 'info', copyRate: 32 }, followers)
+  expect([live.set(name, '200'), live.set(name, undefined)]).toEqual([undefined, undefined])
+  expect(rates).toEqual([200, 32])
+  expect(live.list()).toMatchObject([{ name: 'copyRate', value: 32 }])
+})
+
+function findCommand(path: string): Command {
+  let command: Command | undefined = buildProgram(new FakeWorld())
+  for (const word of path.split(' '))
+    command = command?.commands.find((each) => each.name() === word)
+  if (command === undefined) throw new Error(`no command ${path}`)
+  return command
+}
+
+describe.each([
+  ['rebalance', '--max-imbalance', '--bar', { bar: 1.2 }, '1.2', '1.3'],
+  ['kv get', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
+  ['kv put', '--fencing-token', '--fence', { fence: 'a:1' }, 'a:1', 'a:2'],
+  ['snapshot restore', '--consistency', '--level', { level: 'ALL' }, 'ALL', 'ONE'],
+])('%s %s', (path, flag, former, expected, value, other) => {
+  test(`has the same effect as ${former}`, () => {
+    for (const args of [
+      [flag, value],
+      [former, value],
+      [former, value, flag, value],
+    ]) {
+      const command = findCommand(path)
+      command.parseOptions(args)
+      expect(command.opts()).toMatchObject(expected)
+    }
+  })
+
+  test(`is a usage error together with a different ${former}`, () => {
+    const parse = (): unknown => findCommand(path).parseOptions([flag, value, former, other])
+    expect(parse).toThrow(expect.objectContaining({ exitCode: 2 }))
+  })
+
+  test(`lists ${former} in its help`, () => {
+    expect(findCommand(path).helpInformation()).toContain(`\n  ${former} <`)
+  })
+})
+
+test.each([
+  ['bootstrap', 'found'],
+  ['join-token', 'code'],
+])('cluster %s is also listed and accepted as cluster %s', async (name, former) => {
+  const help = async (...words: string[]): Promise<string> => {
+    const world = new FakeWorld()
+    expect(await run(['cluster', ...words, '--help'], world)).toBe(0)
+    return world.out.text
+  }
+  expect(await help(former)).toBe(await help(name))
+  for (const word of [name, former]) expect(await help()).toContain(`\n  ${word} `)
+})
