@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")"
 
-has() { command -v "$1" >/dev/null || { echo "not checked: there is no $1"; false; }; }
+has() { command -v "$1" >/dev/null || { echo "skipped: $1 is not installed"; false; }; }
 
 if has shellcheck; then shellcheck --shell sh ./*.sh; fi
 if has systemd-analyze; then systemd-analyze verify ./murmur.service; fi

@@ -1,18 +1,18 @@
-# Five agents in two racks on one machine, with a ring and rows. In a checkout:
+# Five agents in two racks on one machine, with the key-value store. In a checkout:
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml exec n1 murmur status
-# The agents encrypt all that they say to each other, with a key that the first start makes.
+# Traffic between agents is encrypted with a key that is generated on the first start.
 # The HTTP API of each agent can be reached only inside its container.
 name: murmur
 
 x-settings: &settings
   MURMUR_CLUSTER: compose
   MURMUR_KEYRING: /run/murmur/keyring
-  # Listens on all interfaces. The agent tells the others the address from which it reaches its seeds.
+  # Listens on all interfaces. The agent advertises the address from which it reaches its seeds.
   MURMUR_BIND: 0.0.0.0:7946
   MURMUR_DATA_DIR: /var/lib/murmur
   MURMUR_SEEDS: n1:7946,n2:7946,n3:7946
-  # The ring is founded once all five are there.
+  # The ring is bootstrapped once all five agents are up.
   MURMUR_EXPECT: 5
   MURMUR_KV: 'true'
 
@@ -28,12 +28,12 @@ x-image: &image
 x-agent: &agent
   <<: *image
   restart: unless-stopped
-  # Clients are answered and rows are written before the agent ends, which takes longer than Docker waits by itself.
+  # The agent finishes requests and flushes writes before it exits, which can exceed Docker's 10 s default.
   stop_grace_period: 15s
   depends_on: { key: { condition: service_completed_successfully } }
 
 services:
-  # Makes the key once, and ends. Its volume is at the folder that the user of the image may write to.
+  # Generates the key once and exits. Its volume is mounted where the image's user can write.
   key:
     <<: *image
     entrypoint: [sh, -c, 'test -s keyring || murmur key new keyring']

@@ -6,21 +6,29 @@ usage() {
   cat <<'END'
 Usage: deploy/fleet.sh [--new] [--dry-run] [--wait SECONDS] FOLDER
 
-FOLDER has
-  hosts       a line for each host: its address for SSH, and settings of this host, as in `10.0.0.1 rack=r1`
-  agent.yaml  the settings of all hosts
-  keyring     and tokens, if you use them: they are copied to /etc/murmur
-  join        the code of the cluster, copied there too; --new makes it
-  ca.crt      copied there too, if an authority of your own signs the certificates of the API
+Installs or upgrades the agent on each host, one host at a time.
 
---new starts a new, encrypted cluster with these hosts: it makes the code, and founds the ring. Whoever can read
-the code can be a full member.
+Files in FOLDER:
+  hosts       one line per host: its SSH address, then its own settings
+              (example: 10.0.0.1 rack=r1)
+  agent.yaml  settings shared by all hosts
+  keyring     optional: encryption keys, copied to /etc/murmur
+  tokens      optional: API tokens, copied to /etc/murmur
+  join        optional: the join token, copied to /etc/murmur
+  ca.crt      optional: the private CA of the API certificates, copied likewise
 
-A host that is up to date is left alone, so after an error you can run the same command again. A running agent is
-stopped only when `murmur drain --check` allows it; --wait says how long to wait for that (default: 600 seconds).
---dry-run says what would be done, and does nothing.
+Options:
+  --new           create an encrypted cluster: write FOLDER/join and bootstrap
+                  the ring. Anyone who can read that file can join the cluster.
+  --dry-run       print the planned changes without applying them
+  --wait SECONDS  how long to wait until `murmur drain --check` allows a running
+                  agent to stop (default: 600)
 
-SSH     runs a command on a host, as $SSH HOST COMMAND (default: ssh -o BatchMode=yes)
+Hosts that are up to date are skipped, so it is safe to rerun after an error.
+
+Environment:
+  SSH  the remote shell, called as $SSH HOST COMMAND
+       (default: ssh -o BatchMode=yes)
 END
 }
 
@@ -41,15 +49,15 @@ while [ $# -gt 0 ]; do
     --new) new=yes ;;
     --wait) shift; wait=${1:-} ;;
     --help) usage; exit 0 ;;
-    -*) fail "there is no option $1: see deploy/fleet.sh --help" 2 ;;
-    *) [ -z "$folder" ] || fail 'give one folder: see deploy/fleet.sh --help' 2; folder=$1 ;;
+    -*) fail "unknown option $1; see deploy/fleet.sh --help" 2 ;;
+    *) [ -z "$folder" ] || fail 'expected exactly one folder; see deploy/fleet.sh --help' 2; folder=$1 ;;
   esac
   shift
 done
-case $wait in '' | *[!0-9]*) fail '--wait takes whole seconds' 2 ;; esac
+case $wait in '' | *[!0-9]*) fail '--wait must be a whole number of seconds' 2 ;; esac
 [ -n "$folder" ] || { usage >&2; exit 2; }
 for file in hosts agent.yaml; do
-  [ -r "$folder/$file" ] || fail "there is no $folder/$file: see deploy/fleet.sh --help" 2
+  [ -r "$folder/$file" ] || fail "cannot read $folder/$file; see deploy/fleet.sh --help" 2
 done
 
 deploy=$(cd "$(dirname "$0")" && pwd)
@@ -89,7 +97,7 @@ gather() {
   cp "$deploy/murmur.service" "$deploy/host.sh" "$work/host"
 }
 
-grep -v '^ *\(#\|$\)' "$folder/hosts" >"$work/hosts" || fail "$folder/hosts names no host" 2
+grep -v '^ *\(#\|$\)' "$folder/hosts" >"$work/hosts" || fail "$folder/hosts lists no hosts" 2
 
 # A code for hosts that are to begin a cluster has all of them as addresses to ask.
 join=$folder/join
@@ -111,7 +119,7 @@ fi
 while read -r host own; do
   gather "$host" "$own"
   "$work/release/dist/murmur.js" agent --config "$work/host/agent.yaml" --check >/dev/null ||
-    fail "the settings of $host are not valid, and no host was touched" 2
+    fail "invalid settings for $host; no host was changed" 2
 done <"$work/hosts"
 
 # Sends what was gathered for a host, and has it worked on there: send HOST ACTION
@@ -120,7 +128,7 @@ send() {
   tar -czf - -C "$work/host" . | $ssh "$1" "
     set -e; new=\$(mktemp -d); trap 'rm -rf \$new' EXIT; trap 'exit 1' HUP INT TERM; tar -xzf - -C \$new
     sudo=; [ \$(id -u) = 0 ] || sudo='sudo -n'; \$sudo sh \$new/host.sh $2 $release $wait $1" ||
-    fail 'stopped there; the hosts before it are done. Mend it, and run this again'
+    fail "failed on $1; earlier hosts are done. Fix the error and run this command again"
 }
 
 # Each host is read from another descriptor than the one that $ssh may read.
@@ -128,7 +136,7 @@ while read -r host own <&3; do
   gather "$host" "$own"
   # shellcheck disable=SC2086
   present=$($ssh "$host" "test -d /opt/murmur/$release && echo yes || echo no" </dev/null) ||
-    fail "$host cannot be reached; the hosts before it are done: mend it, and run this again"
+    fail "cannot reach $host; earlier hosts are done. Fix the connection and run this command again"
   if [ "$present" = no ] && [ "$action" = install ]; then cp "$work/release.tar.gz" "$work/host"; fi
   send "$host" "$action"
 done 3<"$work/hosts"

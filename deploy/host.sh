@@ -1,5 +1,5 @@
 #!/bin/sh
-# What deploy/fleet.sh runs as root on each host, in a folder with all that it sent:
+# deploy/fleet.sh runs this script as root on each host, in the directory that it uploaded:
 #   host.sh install|plan|found RELEASE SECONDS HOST
 set -eu
 # The user of the agent has to get into the folders that are made here, whatever umask root has.
@@ -13,8 +13,8 @@ fail() {
   exit 1
 }
 of_node='const [a, b] = process.versions.node.split("."); process.exitCode = a > 20 || (a == 20 && b >= 19) ? 0 : 1'
-node -e "$of_node" 2>/dev/null || fail 'it needs Node 20.19 or newer'
-command -v systemctl >/dev/null || fail 'it needs systemd'
+node -e "$of_node" 2>/dev/null || fail 'Node 20.19 or later is required'
+command -v systemctl >/dev/null || fail 'systemd is required'
 
 home=/opt/murmur/$release
 if [ -e release.tar.gz ]; then
@@ -43,11 +43,11 @@ asks() {
 
 if [ "$action" = found ]; then
   asks
-  info=$(murmur info --json) || fail 'its agent does not say whether there is a ring'
+  info=$(murmur info --json) || fail 'cannot query the agent for the state of the ring'
   case $info in
     *'"epoch": null'*)
-      murmur cluster found >/dev/null || fail 'cannot found the ring'
-      say 'founds the ring'
+      murmur cluster found >/dev/null || fail 'cannot bootstrap the ring'
+      say 'bootstrapped the ring'
       ;;
   esac
   exit
@@ -57,13 +57,13 @@ fi
 put() {
   if cmp -s "$2" "$3"; then return; fi
   if [ "$action" = plan ]; then
-    say "would have a new $3"
+    say "would update $3"
     return
   fi
   # shellcheck disable=SC2086
   install $1 "$2" "$3.new"
   mv "$3.new" "$3"
-  say "has a new $3"
+  say "updated $3"
 }
 
 # Noted once it has started: what broke off before that is not taken for done.
@@ -83,7 +83,7 @@ for file in keyring tokens join ca.crt; do
   if [ -e $file ]; then put '-m 600 -o murmur' $file /etc/murmur/$file; fi
 done
 if [ "$is_new" = no ]; then
-  say 'is up to date'
+  say 'up to date'
   exit
 fi
 
@@ -100,10 +100,10 @@ fi
 was_healthy=no
 if [ "$runs" = yes ]; then
   asks
-  murmur drain --check --wait "$wait" || fail 'was left as it is'
+  murmur drain --check --wait "$wait" || fail 'not upgraded: the agent cannot be stopped safely'
   if murmur health >/dev/null 2>&1; then was_healthy=yes; fi
   # Whoever called may have gone while this waited. Then it ends here, and nothing has changed.
-  say 'starts its agent anew'
+  say 'restarting the agent'
 fi
 
 rm -f $note
@@ -114,12 +114,12 @@ ln -sf "$home/dist/murmur.js" /usr/local/bin/murmur.new
 mv /usr/local/bin/murmur.new /usr/local/bin/murmur
 systemctl daemon-reload
 systemctl --quiet enable murmur
-systemctl restart murmur || fail 'its agent does not start: journalctl -u murmur says why'
+systemctl restart murmur || fail 'the agent failed to start; see journalctl -u murmur'
 asks
 tries=60
 until [ $was_healthy = no ] || murmur health >/dev/null 2>&1; do
   tries=$((tries - 1))
-  [ $tries -gt 0 ] || fail 'its agent finds no other: murmur doctor says why'
+  [ $tries -gt 0 ] || fail 'the agent is not healthy 60 s after the restart; run murmur doctor on that host'
   sleep 1
 done
 echo "$wanted" >$note
@@ -129,4 +129,4 @@ for old in /opt/murmur/*/; do
   case $before in "$old"* | "$home"/*) continue ;; esac
   if [ "$old" != "$home/" ]; then rm -rf "$old"; fi
 done
-say "runs $release"
+say "running $release"

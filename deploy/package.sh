@@ -19,7 +19,7 @@ case $1 in
     export MURMUR_API
     if [ -e /etc/murmur/ca.crt ]; then export NODE_EXTRA_CA_CERTS=/etc/murmur/ca.crt; fi
     murmur drain --if-safe --wait 60 || {
-      echo 'murmur was not upgraded, and its agent runs on. Try again later, or stop it: systemctl stop murmur' >&2
+      echo 'murmur was not upgraded: the agent cannot be stopped safely and is still running. Retry later, or stop it first with: systemctl stop murmur' >&2
       exit 1
     }
     : >$again
@@ -32,7 +32,7 @@ case $1 in
     systemctl daemon-reload
     [ -e $again ] || exit 0
     rm $again
-    systemctl start murmur || echo 'The agent does not start: journalctl -u murmur says why' >&2
+    systemctl start murmur || echo 'The agent failed to start; see journalctl -u murmur' >&2
     ;;
   remove)
     if has_systemd; then systemctl --quiet disable --now murmur; fi

@@ -136,9 +136,13 @@ describe('the ring follows the pods', () => {
     [
       'one is refused',
       [node('it-r1-1'), node('it-r2-0', { hostId: 'needed' })],
-      /it-r2-0 cannot go/,
+      /Cannot decommission it-r2-0:/,
     ],
-    ['they are too many', [node('it-r2-0'), node('it-r2-1')], /cannot all go: .* keeps 2 copies/],
+    [
+      'they are too many',
+      [node('it-r2-0'), node('it-r2-1')],
+      /it-r2-0, it-r2-1: .* replication factor 2/,
+    ],
     [
       'one is down',
       [node('it-r1-1'), node('it-r2-0', { liveness: 'down' })],
@@ -150,9 +154,12 @@ describe('the ring follows the pods', () => {
   })
 
   test.each<[object, RegExp]>([
-    [{ cluster: 'murmur', probePeriod: 'wrong' }, /^Nothing was changed. Correct the settings/],
-    [{ cluster: 'other' }, /belong to the cluster murmur/],
-    [{ cluster: 'murmur', keyring: '/etc/murmur/secret/none' }, /put it into its Secret/],
+    [{ cluster: 'murmur', probePeriod: 'wrong' }, /^Nothing was changed. .*settings are invalid/],
+    [{ cluster: 'other' }, /settings\.cluster .* cluster murmur/],
+    [
+      { cluster: 'murmur', keyring: '/etc/murmur/secret/none' },
+      /\/etc\/murmur\/secret\/none .*Secret/,
+    ],
   ])('nor with the settings %j', (settings, why) => {
     const ended = run({ epoch: 3, nodes }, shrink, { SETTINGS: JSON.stringify(settings) })
     expect(ended).toEqual({ code: 1, asked: '', why: expect.stringMatching(why) })
@@ -161,7 +168,7 @@ describe('the ring follows the pods', () => {
   test('a release whose agents do not run can be changed, unless pods are to go', () => {
     const dead = { epoch: 3, nodes, api: 'nowhere' }
     expect(run(dead, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, asked: '' })
-    const refused = { code: 1, asked: '', why: expect.stringMatching(/it-r1-1\. .* --no-hooks/) }
+    const refused = { code: 1, asked: '', why: expect.stringMatching(/it-r1-1: .* --no-hooks/) }
     expect(run(dead, shrink, two)).toMatchObject(refused)
   })
 })

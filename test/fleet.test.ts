@@ -107,13 +107,16 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(plan).toEqual({
       code: 0,
       out: HOSTS.map(
-        (host) => `${host}: would have a new /etc/murmur/join\n${host}: would be installed\n`,
+        (host) => `${host}: would update /etc/murmur/join\n${host}: would be installed\n`,
       ).join(''),
     })
     expect(existsSync(join(base, 'db1/opt/murmur'))).toBe(false)
     expect(existsSync(join(base, 'fleet/join'))).toBe(false)
 
-    const begun = { code: 0, out: expect.stringMatching(/db3: runs 1.0\ndb1: founds the ring\n$/) }
+    const begun = {
+      code: 0,
+      out: expect.stringMatching(/db3: running 1.0\ndb1: bootstrapped the ring\n$/),
+    }
     expect(fleet('1.0', '--new')).toMatchObject(begun)
     expect(steps()).toEqual(HOSTS.map((host) => `${host} restarts`))
     expect(readFileSync(join(base, 'db2/etc/murmur/agent.yaml'), 'utf8')).toBe(
@@ -130,7 +133,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     const again = fleet('1.0', '--new')
     expect(again).toEqual({
       code: 0,
-      out: HOSTS.map((host) => `${host}: is up to date\n`).join(''),
+      out: HOSTS.map((host) => `${host}: up to date\n`).join(''),
     })
     expect(steps()).toHaveLength(3)
   })
@@ -148,7 +151,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
   test('stops where a node may not, and goes on from there when it is called again', () => {
     writeFileSync(join(base, 'busy'), 'db2')
     const { code, out } = fleet('2.0')
-    expect([code, out]).toEqual([1, expect.stringContaining('db2: was left as it is')])
+    expect([code, out]).toEqual([1, expect.stringContaining('db2: not upgraded')])
     expect(steps()).toEqual([
       'db1 murmur drain --check',
       'db1 restarts',
@@ -159,7 +162,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     writeFileSync(said, '')
     expect(fleet('2.0')).toMatchObject({
       code: 0,
-      out: expect.stringContaining('db1: is up to date'),
+      out: expect.stringContaining('db1: up to date'),
     })
     expect(steps()).toEqual(
       ['db2', 'db3'].flatMap((host) => [`${host} murmur drain --check`, `${host} restarts`]),
@@ -168,7 +171,10 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
 
   test('keeps the release before, also when only settings have changed since', () => {
     appendFileSync(join(base, 'fleet/agent.yaml'), '\ndc: dc2')
-    expect(fleet('2.0')).toMatchObject({ code: 0, out: expect.stringContaining('db3: runs 2.0') })
+    expect(fleet('2.0')).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('db3: running 2.0'),
+    })
     const releases = readdirSync(join(base, 'db3/opt/murmur')).filter((name) => name !== 'running')
     expect(releases.map((name) => name.split('-')[0]).sort()).toEqual(['1.0', '2.0'])
   })
@@ -185,7 +191,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
   test('says so where it cannot found the ring', () => {
     writeFileSync(join(base, 'mute'), '')
     const { code, out } = fleet('2.0', '--new')
-    expect([code, out]).toEqual([1, expect.stringContaining('db1: its agent does not say')])
+    expect([code, out]).toEqual([1, expect.stringContaining('db1: cannot query the agent')])
     rmSync(join(base, 'mute'))
   })
 

@@ -116,7 +116,7 @@ onHost('a .deb on a bare Debian 12', () => {
     () => {
       const before = agent()
       on('systemctl stop n1 n2')
-      expect(on('dpkg --install murmur_1.0.0_amd64.deb')).toMatch(/runs on[.][^]*\n1$/)
+      expect(on('dpkg --install murmur_1.0.0_amd64.deb')).toMatch(/not upgraded[^]*\n1$/)
       expect(agent()).toBe(before)
       expect(on("dpkg-query --show --showformat '${Version} ${Status}' murmur")).toBe(
         '1.0.1 install ok installed0',

@@ -1,7 +1,7 @@
 apiVersion: v2
 name: murmur
-description: A Murmuration agent in each pod, and a StatefulSet for each rack
+description: A Murmuration cluster with one StatefulSet per rack
 version: 0.2.0
 appVersion: 0.2.0
-# What becomes of the volumes of pods that go needs no feature gate from here on.
+# persistentVolumeClaimRetentionPolicy is enabled by default from 1.27.
 kubeVersion: '>=1.27.0-0'

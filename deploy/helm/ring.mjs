@@ -114,14 +114,14 @@ function checked(settings) {
   for (const name of ['keyring', 'tokensFile', 'apiCert', 'apiKey']) {
     const path = given[name]
     if (typeof path === 'string' && path.startsWith('/etc/murmur/') && !existsSync(path))
-      throw new Refusal(`There is no ${path}: put it into its Secret.`)
+      throw new Refusal(`${path} does not exist. Add that key to the Secret.`)
   }
   try {
     const said = murmur('agent', '--check', '--config', file, '--api', '0.0.0.0:7980')
     const [, cluster = '', dc = ''] = /^ +cluster +(.*)\n +place +([^,]*)/m.exec(said) ?? []
     return { cluster, dc }
   } catch {
-    throw new Refusal('Correct the settings as the line above says.')
+    throw new Refusal('The settings are invalid; see the error above.')
   }
 }
 
@@ -136,7 +136,7 @@ function checkPlace(wanted, cluster, ours) {
   const dc = ours.find(({ name }) => pods.includes(name))?.dc ?? wanted.dc
   if (cluster !== wanted.cluster || dc !== wanted.dc)
     throw new Refusal(
-      `The volumes belong to the cluster ${cluster} in ${dc}: keep settings.cluster and settings.dc as they were.`,
+      `settings.cluster and settings.dc cannot change: the volumes belong to cluster ${cluster} in datacenter ${dc}.`,
     )
 }
 
@@ -150,21 +150,20 @@ function decommission(gone, all) {
   const down = gone.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
   if (down.length > 0)
     throw new Refusal(
-      `A node that is down cannot give its ranges away: ${down.join(', ')}. Bring the pods back, or, if they never ` +
-        `come back, run \`murmur remove ${down.join(' ')} --wait\` in a pod that runs. Then upgrade again.`,
+      `Cannot decommission nodes that are down: ${down.join(', ')}. Restart their pods or, if they are lost for good, ` +
+        `run \`murmur remove ${down.join(' ')} --wait\` in a running pod. Then retry the upgrade.`,
     )
   for (const { name, hostId } of gone) {
     const { verdict, why } = answerOf('decommission', hostId, '--dry-run') ?? {}
     if (verdict === undefined || verdict === 'refused' || verdict === 'waits')
-      throw new Refusal(`${name} cannot go: ${why ?? 'see above'}. ${KEEP}`)
+      throw new Refusal(`Cannot decommission ${name}: ${why ?? 'see above'}. ${KEEP}`)
   }
   if (gone.length > 1) checkTogether(gone, all)
   for (const { name, hostId } of gone)
     console.log(`${name}: ${murmur('decommission', hostId, '--wait')}`)
 }
 
-const KEEP =
-  'Keep it in this change; `murmur doctor` and `murmur keyspace list` say what the ring needs.'
+const KEEP = 'Keep its pod in this upgrade, and check `murmur doctor` and `murmur keyspace list`.'
 
 /**
  * A dry run knows of one node. The ring lets several go while each keyspace has a node and a rack for each copy, or as
@@ -187,8 +186,8 @@ function checkTogether(gone, all) {
         left < Math.min(Number(copies), now)
       if (isShort(after.length, before.length) || isShort(racksOf(after), racksOf(before)))
         throw new Refusal(
-          `${gone.map((node) => node.name).join(', ')} cannot all go: the keyspace ${name} keeps ${copies} copies, and ` +
-            `${after.length} nodes in ${racksOf(after)} racks would be left. Keep more pods in this change.`,
+          `Cannot decommission ${gone.map((node) => node.name).join(', ')}: keyspace ${name} has replication factor ${copies}, ` +
+            `but only ${after.length} nodes in ${racksOf(after)} racks would remain. Remove fewer pods.`,
         )
     }
 }
@@ -206,10 +205,10 @@ function setOf(pod) {
 function unasked(going) {
   if (going.length > 0)
     throw new Refusal(
-      `No agent can be asked to take over from ${going.join(', ')}. Keep these pods in this change, and take ` +
-        'them away in the next one; or add --no-hooks: they then end as they are, and their volumes stay.',
+      `Cannot decommission ${going.join(', ')}: no agent is reachable. Keep these pods in this upgrade and remove ` +
+        'them in a later one, or pass --no-hooks to stop them without decommissioning (their volumes are kept).',
     )
-  console.log('No agent can be asked, and no pod is to go: the change goes on.')
+  console.log('No agent is reachable, but this upgrade removes no pods. Continuing.')
 }
 
 try {

@@ -48,17 +48,18 @@ export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
   const waitFor = async (/** @type {readonly string[]} */ names) => {
     for (let pauses = 0; ; pauses++) {
       const now = (await racks.read()).filter(({ name }) => names.includes(name))
-      if (now.some(({ partition }) => partition > 0)) throw new Error('A later change has begun.')
+      if (now.some(({ partition }) => partition > 0))
+        throw new Error('Superseded by a newer Helm operation.')
       const open = now
         .filter((rack) => !rack.isNew || rack.ready < rack.wanted)
         .map(({ name }) => name)
       if (open.length === 0) return
       const isLost = pauses >= FOR_LACKING && open.every((name) => lacking.includes(name))
       if (isLost && hasReserve()) {
-        say(`The ring can do without what ${open.join(', ')} lacks.`)
+        say(`Continuing without the unready pods of ${open.join(', ')}: quorum is not at risk.`)
         return
       }
-      if (pauses === 0) say(`Waiting until all pods of ${open.join(', ')} are new and ready.`)
+      if (pauses === 0) say(`Waiting until all pods of ${open.join(', ')} are updated and ready.`)
       await pause()
     }
   }
@@ -129,12 +130,12 @@ async function ask(method, name, change) {
   const [answer] = await once(asking.end(change && JSON.stringify(change)), 'response').catch(
     (/** @type {unknown} */ error) => {
       throw new Error(
-        `Kubernetes does not answer (${String(error)}): let this Job reach it, or set inTurn=false.`,
+        `Cannot reach the Kubernetes API (${String(error)}). Allow this Job to reach it, or set inTurn=false.`,
       )
     },
   )
   const said = await text(answer)
   if (answer.statusCode === 404) return undefined
-  if (answer.statusCode !== 200) throw new Error(`Kubernetes refuses: ${said}`)
+  if (answer.statusCode !== 200) throw new Error(`The Kubernetes API rejected the request: ${said}`)
   return JSON.parse(said)
 }

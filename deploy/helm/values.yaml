@@ -3,15 +3,15 @@ image: murmur
 # For a private registry: [{ name: SECRET }].
 imagePullSecrets: []
 
-# The name of a Secret with the files `keyring`, `tokens` and `token`. `token` is one of the tokens, with the roles
-# rows and operate, for the pods themselves. docs/kubernetes.md says how to make them.
+# Required: a Secret with the keys `keyring`, `tokens` and `token`. The pods use `token` themselves; it must be listed
+# in `tokens` with the roles rows and operate. See docs/kubernetes.md.
 secret: ''
 
-# The name of a Secret of the type kubernetes.io/tls, with ca.crt. With it the API speaks HTTPS. The certificate has
-# to be for the name RELEASE-api.
+# A Secret of type kubernetes.io/tls that includes ca.crt. Setting it enables HTTPS for the API. The certificate must
+# be valid for the name RELEASE-api.
 tls: ''
 
-# Set to true if the pods have IPv6 addresses, alone or besides IPv4.
+# Set to true if the pods are IPv6-only or dual-stack.
 ipv6: false
 
 # One StatefulSet for each rack. A rack is a group of nodes that may fail together, such as a zone.
@@ -19,30 +19,30 @@ racks:
   - { name: r1, replicas: 2, nodeSelector: {} }
   - { name: r2, replicas: 2, nodeSelector: {} }
   - { name: r3, replicas: 1, nodeSelector: {} }
-# Of all pods, those of the Jobs too.
+# Tolerations of all pods, including the hook Jobs.
 tolerations: []
-# Of the pods of the agents.
+# Annotations of the agent pods.
 podAnnotations: {}
 
-# Settings of all agents; docs/settings.md has their names.
+# Settings of all agents; see docs/settings.md.
 settings:
   cluster: murmur
   kv: true
 
-# The volume of each pod. Without a class, the default class of the cluster is used. `whenScaled: Delete` deletes the
-# volume of each pod that is scaled away: after `kubectl scale --replicas=0` all data is gone.
+# The volume of each pod. An empty class selects the default StorageClass. `whenScaled: Delete` deletes the
+# volume of each pod that is scaled down, so `kubectl scale --replicas=0` would delete all data.
 storage:
   size: 10Gi
   class: ''
   retention: { whenScaled: Retain, whenDeleted: Retain }
-# Node uses half of the memory limit for its heap; docs/limits.md says what the other half is for.
+# Node uses half of the memory limit for its heap; docs/limits.md explains the rest.
 resources:
   requests: { cpu: 50m, memory: 256Mi }
   limits: { memory: 1Gi }
 
-# How many seconds a pod waits at most before it stops, until the other nodes can do without it.
+# Timeout in seconds for a terminating pod to wait until it can stop without breaking a quorum.
 patience: 600
 
-# Whether one rack after another takes an upgrade, while Helm waits. For that the chart makes Roles by which its Jobs may
-# change its StatefulSets. With false all racks begin at once, and only `patience` keeps their pods apart.
+# Upgrade one rack at a time while Helm waits. The chart then creates Roles that let its Jobs patch its StatefulSets.
+# If false, all racks start upgrading at once, and only the wait set by `patience` keeps pods from stopping together.
 inTurn: true

@@ -1,4 +1,4 @@
-# Scrapes all agents of a cluster. Prometheus asks the agent at `url` where the others are.
+# Scrapes all agents of a cluster. Prometheus discovers them through the agent at `url`.
 global:
   scrape_interval: 15s
 

@@ -107,8 +107,8 @@ changes() {
 }
 
 wrong() {
-  check 'a wrong setting is refused before a pod stops' refused 'Correct the settings' 'a=2 b=1' --set settings.probePeriod=1
-  check 'so is another name of the cluster' refused 'belong to the cluster murmur' 'a=2 b=1' --set settings.cluster=other
+  check 'a wrong setting is refused before a pod stops' refused 'settings are invalid' 'a=2 b=1' --set settings.probePeriod=1
+  check 'so is another name of the cluster' refused 'belong to cluster murmur' 'a=2 b=1' --set settings.cluster=other
   stuck() {
     local before
     before=$(pods | grep -v a-1)
@@ -140,8 +140,8 @@ sizes() {
   grow() { upgrade 'a=2 b=2 c=1' && ready 300 && sees '5 up.*settled'; }
   check 'more pods, and no request fails' unharmed grow
   # Shop has three copies, each in a rack of its own as long as there are three.
-  check 'a rack that is needed cannot go, and no other pod leaves' refused 'orders-c-0 cannot go' 'a=2 b=1'
-  check 'nor can two pods of which either could' refused 'cannot all go' 'a=2 c=1 b=0'
+  check 'a rack that is needed cannot go, and no other pod leaves' refused 'Cannot decommission orders-c-0' 'a=2 b=1'
+  check 'nor can two pods of which either could' refused 'would remain' 'a=2 c=1 b=0'
   shrink() { upgrade 'a=2 b=1 c=1' && ready 300 && sees '4 up.*settled' && within 120 eval '! pods | grep b-1'; }
   check 'one pod less, and no request fails' unharmed shrink
   check 'the doctor finds nothing wrong with that' within 20 eval 'murmur doctor | grep -v ring.uneven | (! grep "^ - \|^!!")'

@@ -4,7 +4,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "murmur.secret" -}}
-{{ required "Name the Secret with keyring, tokens and token: --set secret=NAME. docs/kubernetes.md makes it." .Values.secret }}
+{{ required "secret is required: pass --set secret=NAME, a Secret with the keys keyring, tokens and token. See docs/kubernetes.md." .Values.secret }}
 {{- end }}
 
 {{- define "murmur.security" -}}
