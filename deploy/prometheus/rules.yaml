@@ -34,6 +34,16 @@ groups:
           runbook: docs/runbook.md#udpblocked
           agents: '{{ $value }}'
 
+      - alert: address.family
+        expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an IPv4-only agent cannot reach a member that advertises an IPv6 address'
+          runbook: docs/runbook.md#addressfamily
+          agents: '{{ $value }}'
+
       - alert: member.unreached
         expr: count by (cluster, node, grave) (murmur_findings{code="member.unreached"})
         for: 5m

@@ -263,6 +263,7 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
   'address.shut': 'by hand',
   'bind.loopback': 'by hand',
   'udp.blocked': 'by hand',
+  'address.family': 'by hand',
   'member.unreached': 'by hand',
   'member.suspected': 'by hand',
   'node.stalled': 'by hand',

@@ -86,7 +86,7 @@ export async function ownAddress(
   const ofFamily = outer.filter((one) => one.family === family)
   // Sockets of IPv6 are reached by IPv4 too, but not the other way round.
   const fits = ofFamily.length > 0 || bound.version === 4 ? ofFamily : outer
-  const towards = await sourceTowards(seeds, resolver, (host, port) =>
+  const towards = await sourceTowards(seeds, resolver, bound.version, (host, port) =>
     versionOf(host) > bound.version ? Promise.resolve(undefined) : ask(host, port),
   )
   // The route to a seed on this host says nothing of how other hosts reach it. Any other source counts, also
@@ -104,22 +104,51 @@ export async function ownAddress(
   return canonical(host, bound.port)
 }
 
-/** The address from which this host would send to the first seed that it has a route to. Nothing is sent. */
+/**
+ * Returns the address from which this host would send to the first seed that it has a route to.
+ * Nothing is sent. A dual-stack agent prefers the IP version that more of its seeds have, because
+ * a seed without an address of that version could not reply to the advertised address.
+ */
 async function sourceTowards(
   seeds: readonly string[],
   resolver: Pick<Resolver, 'addresses'>,
+  version: 4 | 6,
   ask: typeof sourceOf,
 ): Promise<string | undefined> {
+  const preferred = version === 6 ? await findCommonIpVersion(seeds, resolver) : undefined
   for (const seed of seeds) {
     const parts = splitAddress(seed)
     if (parts === undefined) continue
     const resolving = resolver.addresses(parts.host).catch(() => [])
-    for (const address of (await within(resolving, PATIENCE)) ?? []) {
+    const addresses = (await within(resolving, PATIENCE)) ?? []
+    const rank = (address: string): number => (versionOf(address) === preferred ? 0 : 1)
+    for (const address of addresses.toSorted((a, b) => rank(a) - rank(b))) {
       const source = await ask(address, parts.port)
       if (source !== undefined) return source
     }
   }
   return undefined
+}
+
+/**
+ * Returns the IP version that more seeds have an address of, or undefined on a tie. Loopback
+ * addresses do not count: a hosts file often maps the host's own name to 127.0.1.1 alone.
+ */
+async function findCommonIpVersion(
+  seeds: readonly string[],
+  resolver: Pick<Resolver, 'addresses'>,
+): Promise<4 | 6 | undefined> {
+  const counts = { 4: 0, 6: 0 }
+  for (const { host } of seeds.flatMap((seed) => splitAddress(seed) ?? [])) {
+    const resolving = resolver.addresses(host).catch(() => [])
+    const addresses = await within(resolving, PATIENCE)
+    // A slow name service delays the start by one timeout, not by one for each seed.
+    if (addresses === undefined) break
+    const remote = addresses.filter((address) => !isLoopback(address))
+    for (const version of new Set(remote.map(versionOf))) counts[version]++
+  }
+  if (counts[4] === counts[6]) return undefined
+  return counts[4] > counts[6] ? 4 : 6
 }
 
 /** A datagram socket that is connected has the address that the kernel's routes give it. */

@@ -8,6 +8,7 @@ import type { HostId } from '../../gossip/identity.js'
 export const FINDINGS = {
   'bind.loopback': 'an agent listens on loopback, and its seeds are on other hosts',
   'udp.blocked': 'a seed takes TCP connections and does not answer UDP',
+  'address.family': 'an IPv4-only agent cannot reach a member that advertises an IPv6 address',
   'member.unreached': 'a member is suspected again and again: messages to it do not arrive',
   'member.suspected': 'a member is suspected again and again, and refutes it each time',
   'node.stalled': 'a node stands still from time to time',

@@ -1,0 +1,62 @@
+/**
+ * Reports members that advertise an IPv6 address to an agent whose sockets are IPv4-only. Such a
+ * member can still reach this agent, so it looks alive while every message to it is dropped.
+ */
+import { splitAddress } from '../../base/address.js'
+import { advise } from '../../base/advice.js'
+import type { Address } from '../../base/machine.js'
+import type { NodeEvent } from '../../cluster/node.js'
+import type { HostId, Identity } from '../../gossip/identity.js'
+import type { Findings } from '../health/own-findings.js'
+
+interface Dependencies {
+  /** The address that this agent advertises. */
+  readonly address: Address
+  readonly canSendTo: (address: Address) => boolean
+  readonly findings: Findings
+}
+
+export class AddressFamilyCheck {
+  private readonly deps: Dependencies
+  /** A member stays here until it leaves, is removed, or returns with a reachable address. */
+  private readonly unreachable = new Map<HostId, Identity>()
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  handleEvent(event: NodeEvent): void {
+    if (event.kind === 'member.up' || event.kind === 'member.refuted') this.track(event.member)
+    if (event.kind === 'member.left' || event.kind === 'member.removed') this.forget(event.member)
+  }
+
+  private track(member: Identity): void {
+    if (this.deps.canSendTo(member.address)) return this.forget(member)
+    this.unreachable.set(member.hostId, member)
+    this.report()
+  }
+
+  private forget({ hostId }: Identity): void {
+    if (this.unreachable.delete(hostId)) this.report()
+  }
+
+  private report(): void {
+    const { address, findings } = this.deps
+    const [member] = this.unreachable.values()
+    if (member === undefined) return findings.over('address.family')
+    const others = this.unreachable.size - 1
+    findings.tell({
+      code: 'address.family',
+      grave: true,
+      what:
+        `this agent uses only IPv4 (${address}) and cannot send to ${member.name}, which ` +
+        `advertises the IPv6 address ${member.address}` +
+        (others === 0 ? '' : `, or to ${others} more of the members`),
+      ...advise(
+        `Restart ${member.name} with --advertise set to its IPv4 address.`,
+        'Alternatively, if this host has IPv6 connectivity, restart this agent with ' +
+          `--bind [::]:${splitAddress(address)?.port ?? 0}.`,
+      ),
+    })
+  }
+}
