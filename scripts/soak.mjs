@@ -21,7 +21,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   long        what a change seldom touches: kill -9 under a lock, a full disk, examples as users run them
   samples     whole what the suite tries a part of: balance, transfers, the book's experiments
   processes   real agents are killed, replaced and removed under load, --rounds times
-  judge       real agents on hosts of their own, every fault, and the promises of docs/judge.md
+  judge       real agents on hosts of their own, every fault, and the guarantees in test/judge/README.md
   deploy      the release on bare hosts and on Kubernetes; it installs packages: test/deploy/README.md
   upgrade     agents of the released build are exchanged for this one under load, --rounds times
   deaths      a ring of released agents and new ones changes, and nodes die meanwhile, --rounds times

@@ -212,9 +212,10 @@ test('an agent that stands still is ended within seconds, as systemd does it', (
 })
 
 test('an agent may take more memory than was ever measured', () => {
-  const measured = [...read('docs/limits.md').matchAll(/ (\d+) MiB \|$/gm)].map(([, size]) =>
-    Number(size),
-  )
+  const [, section = ''] = /^## Memory under load\n([^]*?)(?=^## |(?![^]))/m.exec(
+    read('docs/benchmarks.md'),
+  ) ?? ['']
+  const measured = [...section.matchAll(/ (\d+) MiB \|$/gm)].map(([, size]) => Number(size))
   expect(measured.length).toBeGreaterThan(3)
   const gibibytes = [values.resources.limits.memory, unit().get('MemoryMax') ?? '']
   for (const limit of gibibytes)

@@ -39,66 +39,73 @@ import { NAME_MAX } from '../src/gossip/identity.js'
 import { VALUE_MAX } from '../src/gossip/wire/claim.js'
 import { gossipSettings } from '../src/gossip/settings.js'
 
-/** By door, as the table calls it. */
-const limits: Readonly<Record<string, string>> = {
-  'value of a row': `${ROW_VALUE_BYTES} bytes`,
-  'key of a row': `${ROW_KEY_BYTES} bytes`,
-  'rows of one batch of `/v1/kv`': `${BATCH_MAX} rows`,
-  'rows of one batch that are read at a time': `${READ_AHEAD} rows`,
-  'bytes of one batch that are read at a time': `${AHEAD_BYTES} bytes`,
-  'rows that are written and read for clients at a time': `${ROWS_BYTES} bytes`,
-  'writes on their way from one agent to another': `${UNDER_WAY} bytes`,
-  'answers to batches that clients have not read yet': `${UNTAKEN_BYTES} bytes`,
-  'path and headers of a request': `${maxHeaderSize} bytes`,
-  'body of a request, compressed and decompressed': `${FACT_BODY} bytes`,
-  'key of a fact': `${NAME_MAX} bytes`,
-  'value of a fact': `${VALUE_MAX} bytes`,
-  'facts that programs publish on one node, unless `factQuota` says otherwise': `${gossipSettings.factQuota.default} bytes`,
-  'keys of rows that one replica missed, on each node that coordinated their writes': `${HINT_BYTES} bytes`,
-  'locks that are held by streams of their own': `${LOCK_STREAMS} locks`,
-  'sessions for locks': `${SESSIONS} sessions`,
-  'locks of one session': `${SESSION_LOCKS} locks`,
-  'programs that follow events, and as many that follow the ring, unless `apiStreams` says otherwise': `${ownSettings.apiStreams.default} ${ownSettings.apiStreams.unit}`,
-  'programs that follow the movements of a node': `${COPY_LISTENERS} programs`,
-  'programs that watch locks': `${LOCK_WATCHERS} programs`,
-  'locks that one of these programs sees': `${WATCHED_LOCKS} locks`,
-  'parts of a group that is shared': `${PARTS_MAX} parts`,
-  'groups of one program': `${GROUPS_MAX} groups`,
-  'question to the owner of a key, and its answer': `${ASK_MAX} bytes`,
-  'channels of one program': `${CHANNELS_MAX} channels`,
-  'message to another copy of a program': `${MESSAGE_MAX} bytes`,
-  'answer to such a message': `${PIECE_BYTES} bytes`,
-  'messages to one copy that are not answered yet': `${UNANSWERED_MAX} bytes`,
-  'connections to the API': `${API_CONNECTIONS} connections`,
-  'silence on a connection to the API': `${API_SILENCE} ms`,
-  'connections of gossip': `${STREAMS} connections`,
-  'silence on a connection that an observer holds': `${HELD} ms`,
-  'frame of gossip': `${FRAME_LIMIT} bytes`,
-  'frames of gossip that have not fully arrived': `${UNFINISHED} bytes`,
-  'connections of other data planes': `${ANSWERED} connections`,
-  'time for the introduction of a data plane': `${HELLO_TIMEOUT} ms`,
-  'questions of one data plane under way': `${QUESTION_BYTES} bytes`,
-  'time for which a data plane may leave an answer unread': `${UNTAKEN} ms`,
-  'rows that are written in one batch': `${GROUP_BYTES} bytes`,
-  'state of a node that is written in one batch': `${BATCH_BYTES} bytes`,
-  'record of the ring: some 120 nodes of 1,024 tokens': `${BYTES_MAX} bytes`,
-  'settings in that record': `${LIST_MAX} settings`,
-  'nodes that left, in that record': `${BANNED_KEPT} nodes`,
-  'nodes of one `murmur remove`': `${HOSTS_MAX} nodes`,
-  'file of `--config`': `${CONFIGURATION_BYTES} bytes`,
-  'scenario of `murmur simulate`': `${SCENARIO_BYTES} bytes`,
-  'topology of `murmur plan`': `${TOPOLOGY_BYTES} bytes`,
-  'nesting of names and lists in any of these files': `${DEEPEST} levels`,
-  'snapshot in a recording': `${SNAPSHOT_BYTES} bytes`,
+const formatCount = (count: number): string => count.toLocaleString('en-US')
+const formatSeconds = (millis: number): string => `${millis / 1000} s`
+
+/** Uses the largest unit that represents the size exactly. */
+function formatBytes(bytes: number): string {
+  if (bytes % 2 ** 20 === 0) return `${bytes / 2 ** 20} MiB`
+  return bytes % 1024 === 0 ? `${bytes / 1024} KiB` : `${formatCount(bytes)} bytes`
 }
 
-test('docs/limits.md has each limit as the code has it, and what happens past it', () => {
-  const [table = ''] = readFileSync('docs/limits.md', 'utf8').split('\n## ')
-  const rows = table
+/** The expected limit of each row of the page. */
+const limits: Readonly<Record<string, string>> = {
+  'Row value': formatBytes(ROW_VALUE_BYTES),
+  'Row key': formatBytes(ROW_KEY_BYTES),
+  'Batch size': formatCount(BATCH_MAX),
+  'Concurrent reads per batch': formatCount(READ_AHEAD),
+  'Read-ahead per batch': formatBytes(AHEAD_BYTES),
+  'Client data in flight': formatBytes(ROWS_BYTES),
+  'Writes in flight to one replica': formatBytes(UNDER_WAY),
+  'Unread batch responses': formatBytes(UNTAKEN_BYTES),
+  'Hints per replica, on each coordinator': formatBytes(HINT_BYTES),
+  'Rows per disk write': formatBytes(GROUP_BYTES),
+  'Request path and headers': formatBytes(maxHeaderSize),
+  'Request body, before and after decompression': formatBytes(FACT_BODY),
+  'API connections': formatCount(API_CONNECTIONS),
+  'API idle timeout': formatSeconds(API_SILENCE),
+  'Event streams, and ring watches (`apiStreams`)': formatCount(ownSettings.apiStreams.default),
+  'Subscribers to `/v1/moves/events`': formatCount(COPY_LISTENERS),
+  'Locks held by individual HTTP streams': formatCount(LOCK_STREAMS),
+  'Lock sessions': formatCount(SESSIONS),
+  'Locks per session': formatCount(SESSION_LOCKS),
+  'Lock watchers': formatCount(LOCK_WATCHERS),
+  'Locks visible to a watcher': formatCount(WATCHED_LOCKS),
+  'Shards per group': formatCount(PARTS_MAX),
+  'Shard groups': formatCount(GROUPS_MAX),
+  'Shard request or response': formatBytes(ASK_MAX),
+  Channels: formatCount(CHANNELS_MAX),
+  'Channel message': formatBytes(MESSAGE_MAX),
+  'Channel response': formatBytes(PIECE_BYTES),
+  'Unanswered messages to one instance': formatBytes(UNANSWERED_MAX),
+  'Ring record': formatBytes(BYTES_MAX),
+  'Settings in the ring record': formatCount(LIST_MAX),
+  'Banned nodes in the ring record': formatCount(BANNED_KEPT),
+  'Nodes per `murmur remove`': formatCount(HOSTS_MAX),
+  'Node state per disk write': formatBytes(BATCH_BYTES),
+  'Metadata key': formatBytes(NAME_MAX),
+  'Metadata value': formatBytes(VALUE_MAX),
+  'Metadata per node (`maxMetadataBytes`)': formatBytes(gossipSettings.factQuota.default),
+  'Gossip connections': formatCount(STREAMS),
+  'Liveness connection idle timeout': formatSeconds(HELD),
+  'Gossip frame': formatBytes(FRAME_LIMIT),
+  'Partially received gossip frames': formatBytes(UNFINISHED),
+  'Inbound RPC connections': formatCount(ANSWERED),
+  'RPC handshake timeout': formatSeconds(HELLO_TIMEOUT),
+  'RPC requests in flight per peer': formatBytes(QUESTION_BYTES),
+  'Unread RPC response timeout': formatSeconds(UNTAKEN),
+  'Configuration file': formatBytes(CONFIGURATION_BYTES),
+  'Scenario file': formatBytes(SCENARIO_BYTES),
+  'Topology file': formatBytes(TOPOLOGY_BYTES),
+  'Nesting in these files': formatCount(DEEPEST),
+  'Snapshot in a recording': formatBytes(SNAPSHOT_BYTES),
+}
+
+test('docs/limits.md lists each limit with its value in the code and the result of exceeding it', () => {
+  const rows = readFileSync('docs/limits.md', 'utf8')
     .split('\n')
-    .filter((line) => line.startsWith('| '))
-    .slice(1)
+    .filter((line) => /^\| (?!Item \|)/.test(line))
     .map((line) => line.split('|').map((cell) => cell.trim()))
-  expect(Object.fromEntries(rows.map(([, door, limit]) => [door, limit]))).toEqual(limits)
-  expect(rows.filter(([, , , past]) => past === '')).toEqual([])
+  expect(Object.fromEntries(rows.map(([, item, limit]) => [item, limit]))).toEqual(limits)
+  expect(rows.filter(([, , , whenExceeded]) => whenExceeded === '')).toEqual([])
 })

@@ -81,7 +81,7 @@ onHost('a .deb on a bare Debian 12', () => {
     'has three agents in one ring by the lines of docs/install.md',
     async () => {
       const page = readFileSync('docs/install.md', 'utf8')
-      const [, part = ''] = /\n## One service by hand\n([^]*?)\n## /.exec(page) ?? []
+      const [, part = ''] = /\n## Run as a systemd service\n([^]*?)\n## /.exec(page) ?? []
       const lines = [...part.matchAll(/^ {4}(.*)$/gm)].map(([, line = '']) => line)
       const [code = '', ...rest] = lines.filter((line) => !/useradd|-m 644/.test(line))
       const first = code.replace(/--first \S+/, '--first 127.0.0.1:7946')

@@ -1,12 +1,10 @@
-/** Each claim of SECURITY.md names the test that holds it. */
+/** Each security claim names the test that checks it. */
 import { expect, test } from '@jest/globals'
 import { existsSync, readFileSync } from 'node:fs'
 
-test('every claim of SECURITY.md names a test that is there', () => {
-  const page = readFileSync('SECURITY.md', 'utf8')
-  const [, section = ''] = page.split('\n## What is guaranteed, and the test for it\n')
-  const [table = ''] = section.split('\n## ')
-  const rows = table.split('\n').filter((line) => /^\| (?!claim)/.test(line))
+test('every claim in test/security-claims.md names an existing test', () => {
+  const table = readFileSync('test/security-claims.md', 'utf8')
+  const rows = table.split('\n').filter((line) => /^\| (?!Claim)/.test(line))
   expect(rows.length).toBeGreaterThan(15)
   const unheld = rows.filter((row) => {
     const [, path = '', title = ''] = /^\| .+ \| `(test\/[^`]+)`: (.+) \|$/.exec(row) ?? []

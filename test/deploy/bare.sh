@@ -7,7 +7,7 @@ suite=$1
 
 hosts "debian:$suite-slim" --interactive --init
 check 'there is no Node, npm, Python or compiler' on 1 '! command -v node npm python3 cc'
-check 'README leads to three agents in one ring within five minutes' by_readme
+check 'docs/install.md leads to three agents in one ring within five minutes' by_install_page
 in=/release check 'the checksums fit' on 1 "$(said docs/install.md 'sha256sum --check')"
 no_hosts
 
@@ -33,11 +33,11 @@ by_hand() {
   unit="$(said docs/install.md 'useradd'); $(said docs/install.md 'install -D -m 644'); $(said docs/install.md 'install -m 644')"
   in=/opt/murmur-0.2.0-linux-x64/share on 2 "$unit" || return
   in=/opt/murmuration/share/murmuration on 3 "$unit" || return
-  on 1 "$(said docs/install.md 'murmur cluster code --first')" || return
+  on 1 "$(said docs/install.md 'murmur cluster join-token --first')" || return
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done
   on_all "$(said docs/install.md 'install -D -m 600'); $(said docs/install.md 'murmur agent --config')
     $(said docs/install.md 'systemctl enable')" || return
-  within 120 on 1 'murmur status | grep "3 up"' && on 1 "$(said docs/install.md 'sudo murmur cluster found')" && ring
+  within 120 on 1 'murmur status | grep "3 up"' && on 1 "$(said docs/install.md 'sudo murmur cluster bootstrap')" && ring
 }
 check 'three services by hand' by_hand
 check 'purging the .deb leaves nothing' on 1 "$(said docs/install.md 'dpkg --purge'); ! ls -d /var/lib/murmur"

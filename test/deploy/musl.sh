@@ -29,10 +29,10 @@ shell='sh' home=/opt/murmur-0.2.0-linux-x64
 hosts "localhost/$image" --interactive --init
 check 'there is no Node, npm, Python or compiler' on 1 'for each in node npm python3 cc; do if command -v $each; then exit 1; fi; done'
 in=/release check 'the checksum fits' on 1 "$(said docs/install.md 'grep musl')"
-in=/release on 1 "$(said README.md 'tar -xzf murmur-0.2.0-linux-x64.tar'); $(said README.md 'ln -sf /opt/murmur-0.2.0-linux-x64/')"
-check 'the archive for glibc names that for musl' says 1 "$(said README.md 'murmur agent --new')" murmur-0.2.0-linux-x64-musl.tar.gz
-check 'README leads to three agents in one ring within five minutes' by_readme \
-  "$(said README.md 'tar -xzf murmur-0.2.0-linux-x64-musl'); $(said README.md 'ln -sf /opt/murmur-0.2.0-linux-x64-musl')"
+in=/release on 1 "$(said docs/install.md 'tar -xzf murmur-0.2.0-linux-x64.tar'); $(said docs/install.md 'ln -sf /opt/murmur-0.2.0-linux-x64/')"
+check 'the archive for glibc names that for musl' says 1 "$(said docs/install.md 'murmur agent --new')" murmur-0.2.0-linux-x64-musl.tar.gz
+check 'docs/install.md leads to three agents in one ring within five minutes' by_install_page \
+  "$(said docs/install.md 'tar -xzf murmur-0.2.0-linux-x64-musl'); $(said docs/install.md 'ln -sf /opt/murmur-0.2.0-linux-x64-musl')"
 check 'a command under a lock has its token, and the libraries of the system' on 2 \
   'murmur lock nightly -- env >seen; grep "^MURMUR_TOKEN=[0-9]" seen; ! grep ^LD_ seen'
 check 'an agent keeps a row over a restart' keeps_row 1

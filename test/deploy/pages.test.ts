@@ -12,8 +12,8 @@ const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
   'docs/postgresql.md': [],
   'docs/kubernetes.md': [],
 }
-/** What commands print, and settings for several machines. */
-const NO_COMMAND = /^(10\.0\.0\.1: |\.\.\.|shop: |Before it |racks:|- \{ name)/
+/** Lines of a settings file, which are not commands. */
+const NO_COMMAND = /^(racks:|- \{ name)/
 
 const scripts = readdirSync('test/deploy').filter((name) => name.endsWith('.sh'))
 const calls = scripts.flatMap((name) => [
@@ -27,7 +27,7 @@ test.each(Object.entries(NOT_RUN))('%s', (page, others) => {
     .flatMap(([, , plain, quoted = '']) =>
       plain === undefined ? ['1', '2', '3'].map((i) => quoted.replace('$i', i)) : [plain],
     )
-  const [table = ''] = /^\| hosts \| commands \|$[^]*?\n\n/m.exec(text) ?? []
+  const [table = ''] = /^\| Platform \| Commands \|$[^]*?\n\n/m.exec(text) ?? []
   const shown = [...text.matchAll(/^ {4,}(\S.*)$/gm), ...table.matchAll(/(?:\| |<br>)`([^`]+)`/g)]
   const lines = shown.map(([, line = '']) => line)
   const known = [...run, ...others]

@@ -24,7 +24,7 @@ within 60 on_all 'systemctl is-system-running' >/dev/null
 
 agents() {
   in=/release on_all "$(said docs/install.md 'dpkg --install')" || return
-  on 1 "$(said docs/install.md 'murmur cluster code --first')"
+  on 1 "$(said docs/install.md 'murmur cluster join-token --first')"
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done
   on_all "echo '$(said docs/postgresql.md 'consul: ')' >>/etc/murmur/agent.yaml
     $(said docs/install.md 'install -D -m 600'); $(said docs/install.md 'systemctl enable')" || return
@@ -58,7 +58,7 @@ switchover() {
   next=$(with_role 'Sync Standby')
   on 1 "$(said docs/postgresql.md 'patronictl -c /etc/patroni/config.yml switchover')" && whole || return
   [ "$(with_role Leader)" = "$next" ] && write &&
-    on 1 "$(said docs/postgresql.md '$ murmur explain database shop' | cut -c 3-)" | grep "^shop: pg$next takes writes"
+    on 1 "$(said docs/postgresql.md 'murmur explain database shop')" | grep "^shop: pg$next takes writes"
 }
 check 'a switchover' switchover
 if [ "$(with_role Leader)" = 3 ]; then switchover >/dev/null 2>&1 || true; fi

@@ -22,7 +22,7 @@ userland() { # GLIBC LIBSTDC++ PACKAGES...: in $root
 tried() { # GLIBC
   hosts "redhat-$1" --interactive --init
   check "glibc is $1, and there is no Node" on 1 "/lib64/libc.so.6 | grep 'GNU libc.* version $1'; ! command -v node npm cc"
-  check 'README leads to three agents in one ring within five minutes' by_readme
+  check 'docs/install.md leads to three agents in one ring within five minutes' by_install_page
   check 'an agent keeps a row' keeps_row 1
   no_hosts
 }

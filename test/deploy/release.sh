@@ -3,7 +3,7 @@
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 cd "$CHECKOUT"
-check 'the release is made' eval "$(said README.md 'npm run release')"
+check 'the release is made' eval "$(said docs/install.md 'npm run release')"
 again() {
   rm -rf "$WORK/again" && source_to "$WORK/again" && cp -a node_modules "$WORK/again/" &&
     (cd "$WORK/again" && npm run release) && diff {.,"$WORK/again"}/release/SHA256SUMS && rm -rf "$WORK/again"

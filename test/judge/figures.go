@@ -38,7 +38,7 @@ func note(path string, run Summary) {
 	must(err)
 }
 
-// figures prints the runs of some lists as the table of docs/judge.md.
+// figures prints the runs of some lists as a Markdown table.
 func figures(paths []string) {
 	type row struct{ runs, faults, answered, broke int }
 	rows := map[string]*row{}

@@ -1,5 +1,5 @@
 // A judge of the promises in docs/: agents as real processes on hosts of their own, faults, and checkers that know
-// nothing but the documentation. docs/judge.md says what is judged; README.md how to run it.
+// nothing but the documentation. README.md says what is checked and how to run it.
 package main
 
 import (

@@ -499,7 +499,7 @@ func (n *Nemesis) renewal(node *Node) func() {
 }
 
 // aged has a host come back with an earlier copy of its disk, and replaces it once it has what it lacked: until then it
-// serves, and it never votes again (docs/data.md, "A disk from an earlier day").
+// serves, and it never votes again (docs/data.md, "Stale disks").
 func aged(n *Nemesis) func() {
 	victim := n.oneOf(false)
 	if victim == nil || !n.claim() {
