@@ -1,109 +1,15 @@
 /** Clients notice nothing of replicas that differ in their floors, their promises, or what their disks have kept. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { labelOf } from '../../src/cluster/record/record.js'
 import { network } from '../../src/ring/replication.js'
-import { AHEAD_MAX, LAST_MOMENT, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
-import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
-import { KeyValue, type Read, type Wrote } from '../../src/rows/requests/key-value.js'
-import { readRequest } from '../../src/rows/requests/request-bytes.js'
-import type { Ask } from '../../src/rows/requests/request.js'
-import { ALL_ROWS, rowEntry } from '../../src/rows/row.js'
-import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
+import { AHEAD_MAX, LAST_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { ALL_ROWS } from '../../src/rows/row.js'
+import { DamagedRow } from '../../src/rows/storage.js'
 import { raised } from '../../src/rows/store/bounds.js'
 import { LATEST_KEY } from '../../src/rows/store/latest.js'
-import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { isUnderLock, readVersion, versionBytes } from '../../src/rows/version.js'
 import { after, founders, idOf, withKeyspace } from '../cluster/fixture.js'
-import { VirtualTime } from '../virtual-time.js'
-
-const NOON = 1_800_000_000_000
-const ring = withKeyspace(founders('n1', 'n2', 'n3'), 3)
-const record = { ...ring.record, features: 4 }
-const apple = { keyspace: 'shop', key: encodeUtf8('apple'), level: 'QUORUM' } as const
-
-function row(millis: number, text: string | null): Entry {
-  return rowEntry({
-    keyspace: labelOf(known(record.keyspaces[0], 'a keyspace')),
-    key: apple.key,
-    stamp: { millis, counter: 0, hostId: idOf('n1') },
-    value: text === null ? null : encodeUtf8(text),
-  })
-}
-
-/** A store whose row is unreadable from some time on, until it is written again. */
-class Disk extends MemoryStorage {
-  isDamaged = false
-
-  override get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    if (!this.isDamaged || !isRow({ key })) return super.get(key)
-    return Promise.reject(new DamagedRow(key, 'The checksum is wrong.'))
-  }
-
-  override write(changes: readonly Change[]): Promise<void> {
-    if (changes.some(isRow)) this.isDamaged = false
-    return super.write(changes)
-  }
-}
-
-const isRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
-
-interface Manners {
-  readonly layout?: typeof ring
-  readonly features?: number
-  /** How long a request is on its way, instead of the usual. */
-  readonly delay?: (to: string, ask: Ask) => number | undefined
-}
-
-/** The three replicas of a row, in the order in which reads ask them. A message to the last is the fastest. */
-function replicas({ layout = ring, features = record.features, delay }: Manners = {}) {
-  const virtual = new VirtualTime()
-  const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
-  const down = new Set<string>()
-  const ids = record.members.map(({ hostId }) => hostId)
-  const last = idOf('n3')
-  const ask: Rpc['ask'] = async (to, method, body) => {
-    const millis = delay?.(to, known(readRequest(body), 'a request').ask)
-    await time.sleep(millis ?? (to === last ? 1 : 2))
-    return known(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
-  }
-  const node = {
-    records: [{ ...layout, record: { ...layout.record, features } }],
-    isPresent: (hostId: string) => !down.has(hostId),
-    isCurrent: (hostId: string) => hostId !== last,
-    addressOf: (hostId: string) => hostId,
-    time: (now: number) => NOON + now,
-  }
-  const none = (): void => undefined
-  const misses = { missedWhileDown: none, missedWhileUp: none, took: none }
-  const all = ids.map((id) => {
-    const storage = new Disk()
-    const versions = new VersionedStore(storage)
-    const own = { ...node, trusted: true }
-    const sight = new NodeSight(own, id, 'dc1')
-    const parts = { storage, versions, sight, time, misses, command: none, meeting: 0 }
-    return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
-  })
-  const named = (name: string) => known(all[ids.indexOf(idOf(name))], 'a replica')
-  /** What the client is told: the value, that it was written, or the trouble. */
-  const told = async (request: Promise<Read | Wrote>): Promise<string | null | undefined> => {
-    await virtual.until(() => false, virtual.now + 100)
-    const ended = await request
-    if (ended.kind !== 'ended') return ended.kind
-    const { outcome } = ended
-    if (outcome.kind !== 'row') return outcome.kind === 'failed' ? outcome.trouble : outcome.kind
-    const value = outcome.value && readVersion(outcome.value)?.value
-    return value ? readUtf8(value) : null
-  }
-  const a = named('n1')
-  const put = (text: string, more = {}) =>
-    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: NO_MOMENT, ...more }, 90))
-  const get = (more = {}) => told(a.kv.get({ ...apple, ...more }, 90))
-  return { a, b: named('n2'), c: named('n3'), down, put, get }
-}
+import { NOON, replicas, row } from './three-replicas.js'
 
 const fence = { lock: 'till', token: 7 }
 
