@@ -4,6 +4,8 @@
  * {a, b, y}, three copies; y takes the place of c. What the record allows next is asked of the
  * planner itself, so the model holds the very barriers that ship. Each piece of the protocol taken
  * out again loses a write: none of them is there for comfort.
+ *
+ * `fencing-model.test.ts` adds fencing tokens, several datacenters and lost disks.
  */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'

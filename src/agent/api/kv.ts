@@ -494,6 +494,14 @@ function malformed(what: string, next: string): HttpAnswer {
   return refuse(400, 'kv.malformed', `The request cannot be read: ${what}.`, next)
 }
 
+/** Why a request needed more replicas than its consistency level. */
+const ESCALATIONS = {
+  'first-token':
+    'The first fencing token of a row must reach a quorum in every datacenter, so that no LOCAL_QUORUM write can miss it.',
+  'fenced-row':
+    'A lock has guarded this row, so a LOCAL_QUORUM write also needs a quorum of all replicas.',
+} as const
+
 function failed(
   outcome: Outcome,
   { keyspace, level, fence }: RowQuery,
@@ -532,7 +540,8 @@ function failed(
       : `${needed} replicas are needed, ${got} answered, not ${names(missing)}`
   })
   const why = [...lacks, ...said.map((each) => withName(record, each))].join('; ')
-  const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.`
+  const escalation = outcome.escalation ? ` ${ESCALATIONS[outcome.escalation]}` : ''
+  const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.${escalation}`
   const away = short.flatMap(({ refused }) => refused.map((hostId) => nameIn(record, hostId)))
   const helps = short.some(isTooFew)
     ? `Ask at a level that its copies can meet, or give it more: \`murmur keyspace alter ${keyspace} --replication DC=N,...\`, with every datacenter that is to keep it.`

@@ -29,6 +29,7 @@ import { footprintOf, refillsOf, transfersOf } from '../plan/footprint.js'
 import { ringOf } from '../plan/layout.js'
 import { handoverOf, oldLocksOf } from '../plan/committee.js'
 import { survivors } from '../plan/stages.js'
+import { hasFeature } from '../record/features.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import {
   type RecordKeyspace,
@@ -304,13 +305,20 @@ function bytesOfServed(epoch: number | null): Uint8Array | null {
  */
 export function tasksOf(record: RingRecord, move: Move, self: HostId): CopyTask[] {
   const isOwn = ({ target }: { readonly target: Member }): boolean => target.id === self
+  const requireSurvivingQuorum = (task: CopyTask, olds: readonly Member[]): CopyTask =>
+    move.loseData && hasFeature(record.features, 'datacenterFencing')
+      ? addOverlapQuorum(task, olds, move)
+      : task
   return record.keyspaces.flatMap((keyspace) => [
     ...transfersOf(record, move, keyspace)
       .filter(isOwn)
-      .map((transfer) => transferTask(keyspace, transfer, move)),
+      .map((transfer) => {
+        const olds = [transfer.source ?? [], transfer.others].flat()
+        return requireSurvivingQuorum(transferTask(keyspace, transfer, move), olds)
+      }),
     ...refillsOf(record, move, keyspace)
       .filter(isOwn)
-      .map((refill) => refillTask(keyspace, refill, move)),
+      .map((refill) => requireSurvivingQuorum(refillTask(keyspace, refill, move), refill.olds)),
   ])
 }
 
@@ -343,6 +351,21 @@ function refillTask(keyspace: RecordKeyspace, refill: Refill, move: Move): CopyT
   )
   const others = olds.flatMap(({ id }) => (id === target.id ? [] : [id]))
   return { keyspace: labelOf(keyspace), range, source: null, others, quorums, share, refills: true }
+}
+
+/**
+ * Makes a task merge enough replicas to overlap every QUORUM write, if a quorum of the old replicas
+ * survives. A majority in each datacenter is too few once a whole datacenter is lost: of five
+ * replicas, the two lost ones and a single survivor may have acknowledged a write or fencing token.
+ */
+function addOverlapQuorum(task: CopyTask, olds: readonly Member[], move: Move): CopyTask {
+  const survivorCount = olds.filter((member) => isLeft(member, move)).length
+  if (survivorCount < majority(olds.length)) return task
+  // The target of a refill is an old replica itself, and counts as merged.
+  const needed = olds.length - majority(olds.length) + (task.refills === true ? 0 : 1)
+  const merged = task.quorums.reduce((sum, quorum) => sum + quorum.needed, 0)
+  if (merged >= needed) return task
+  return { ...task, quorums: [...task.quorums, { of: task.others, needed }] }
 }
 
 /** Whether a replica can still be copied: movements with `loseData` give up the nodes they remove. */

@@ -69,6 +69,9 @@ export const FEATURE_LEVELS = {
   noWaitForDeadNodes: 4,
   /** A truncated reason ends at a character boundary. */
   characterSafeTruncation: 4,
+
+  /** The first fencing token of a row reaches every datacenter, and LOCAL_QUORUM respects it. */
+  datacenterFencing: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

@@ -37,6 +37,12 @@ export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
   }
 }
 
+/** Adds the need for a majority of all replicas, unless `needs` already count among all of them. */
+export function addGlobalQuorum(needs: Need[], { members }: Copies): Need[] {
+  const isGlobal = needs.some(({ from }) => from.length === members.length)
+  return isGlobal ? needs : [...needs, majorityOf(idsOf(members))]
+}
+
 /** Whether a write that all replicas of a row have taken reaches the level: not where it has too few, or none. */
 export function isMetByAll(level: Level, copies: Copies, dc: string): boolean {
   return needsOf(level, copies, dc).every(({ count, from }) => count > 0 && from.length >= count)

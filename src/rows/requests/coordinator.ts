@@ -21,6 +21,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
 import { majority, type RingRecord } from '../../cluster/record/record.js'
 import {
+  addGlobalQuorum,
   lastingNeedsOf,
   needsOf,
   needsToMend,
@@ -46,6 +47,8 @@ import { later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 /** What is to be read or written, and at which consistency level. */
 export interface Operation {
   readonly level: Level
+  /** With LOCAL_QUORUM: a majority of all replicas must respond too. */
+  readonly alsoGlobal?: true
   readonly ask: Ask
   /** For a read: this node's copy is damaged, and the others are to say what the row was. */
   readonly mends?: boolean
@@ -109,6 +112,11 @@ export interface Failure {
   readonly late?: Millis
   /** Some replica may have taken the write, though not as many as the level needs. */
   readonly doubt?: true
+  /**
+   * Why the request needed replicas beyond its consistency level: it presented the first fencing
+   * token of the row, or wrote a fenced row at LOCAL_QUORUM. See `datacenter-fencing.ts`.
+   */
+  readonly escalation?: 'first-token' | 'fenced-row'
 }
 
 /** How a read or a write ended. */
@@ -264,18 +272,22 @@ export class Coordinator {
   }
 
   private attemptAt(places: Places, hedgeAt: Millis): Attempt {
-    const { ask, level, looks = false } = this.operation
+    const { ask, level, looks = false, alsoGlobal = false } = this.operation
     const { dc } = this.ring
     const { writes, reads } = places
+    const needsIn = (copies: Copies): Need[] => {
+      const needs = needsOf(level, copies, dc)
+      return alsoGlobal ? addGlobalQuorum(needs, copies) : needs
+    }
     const audienceOf = (order: readonly Member[]): Replicas => ({
       order: order.map(({ id }) => id),
       isPresent: (hostId) => this.ring.isPresent(hostId),
       hedgeAt,
     })
     if (ask.kind === 'moment' || (ask.kind === 'read' && looks))
-      return lookAttempt(ask, needsOf(level, reads, dc), audienceOf(reads.members), looks)
+      return lookAttempt(ask, needsIn(reads), audienceOf(reads.members), looks)
     if (ask.kind !== 'read') {
-      const needs = writes.flatMap((copies) => needsOf(level, copies, dc))
+      const needs = writes.flatMap(needsIn)
       const audience = audienceOf(nearFirst(everybodyIn(writes), dc))
       return ask.kind === 'write'
         ? writeAttempt(ask, needs, audience)
@@ -290,7 +302,7 @@ export class Coordinator {
     const others = writes.filter((copies) => copies !== reads)
     const { fills } = this.operation
     const needs = {
-      answers: [...needsOf(level, reads, dc), ...this.holdersOf(reads)],
+      answers: [...needsIn(reads), ...this.holdersOf(reads)],
       elsewhere: [
         ...others.flatMap((copies) => lastingNeedsOf(level, copies, dc)),
         ...filling(fills, others),
@@ -318,10 +330,7 @@ export class Coordinator {
   }
 
   private placesNow(): Places | undefined {
-    const { ring } = this
-    const place = rowPlace(keyOf(this.operation.ask))
-    if (ring.record === undefined || place === undefined) return undefined
-    return ring.placesOf ? ring.placesOf(place) : placesOf(ring.record, place)
+    return findPlaces(this.ring, keyOf(this.operation.ask))
   }
 
   private lag(epoch: number, by: HostId): void {
@@ -379,6 +388,13 @@ export class Coordinator {
     this.effects = []
     return effects
   }
+}
+
+/** The current replicas of a row; undefined if the ring has no such keyspace. */
+export function findPlaces(ring: RingReader, key: Uint8Array): Places | undefined {
+  const place = rowPlace(key)
+  if (ring.record === undefined || place === undefined) return undefined
+  return ring.placesOf ? ring.placesOf(place) : placesOf(ring.record, place)
 }
 
 /** The answers of a replica that has not taken the write. */

@@ -11,7 +11,7 @@ import { Coordinator } from './coordinator.js'
 import type { CoordinatorEffect, Operation, Outcome, RingReader, Trouble } from './coordinator.js'
 import { FEATURE_LEVELS, hasFeature } from '../../cluster/record/features.js'
 import { HybridClock, isTooFarAhead, NO_MOMENT, type Moment } from '../hybrid-clock.js'
-import { asking, reading, writing, type Stamps, type RequestSteps } from './steps.js'
+import { asking, createTarget, reading, writing, type Stamps, type RequestSteps } from './steps.js'
 import { Replica } from './replica.js'
 import type { Found, ReplicaEffect, RingAccess, StoreQuestion, StoreWrite } from './replica.js'
 import { keyOf, type Answer, type Ask, type Behind, type Reply, type Request } from './request.js'
@@ -222,7 +222,7 @@ export abstract class Plane<Caller, Effect> {
         ? this.stamped(what, key, this.now, after)
         : undefined
     const stamps = { stamped, next: () => this.nextStamp() }
-    const target = { level, key, fence }
+    const target = createTarget(this.ring, level, key, fence)
     // A disk that is not trusted yet cannot say in time that it has kept the token alone, and would lack the write. So the
     // holder looks at the row first.
     const isBlind = this.knowsMoments && (fence === null || this.ring.trusted)
@@ -236,7 +236,7 @@ export abstract class Plane<Caller, Effect> {
     now: Millis,
   ): StartedRequest<Effect> {
     const { level, fence = null } = row
-    const target = { level, key: this.keyOf(row), fence }
+    const target = createTarget(this.ring, level, this.keyOf(row), fence)
     const steps = reading(target, { next: () => this.nextStamp() })
     return this.begin(steps, { until, writes: false }, now, fence)
   }

@@ -15,7 +15,7 @@ import { readReply, readRequest, replyBytes, requestBytes } from './request-byte
 import type { Answer, Ask, Reply, Request } from './request.js'
 import { placesOf } from '../../cluster/plan/places.js'
 import { rowPlace, keyspaceIn, rowKey, stampIn } from '../row.js'
-import { millisIn, readVersion, type Stamp } from '../version.js'
+import { millisIn, type Stamp } from '../version.js'
 import type { Rpc, Service } from '../../base/rpc.js'
 import type { Found } from './replica.js'
 import { DamagedRow, StorageError, type Entry, type Storage } from '../storage.js'
@@ -29,6 +29,7 @@ import { SharedQuestions } from './shared-questions.js'
 import type { Level } from '../../base/level.js'
 import { known } from '../../base/assert.js'
 import { forAll } from '../../base/for-all.js'
+import { isRestorableRemotely } from './datacenter-fencing.js'
 import { Mender } from './mender.js'
 import type { MissedLog } from './missed-log.js'
 import { inTime, type After, type ServiceClock } from '../../base/timers.js'
@@ -511,8 +512,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   /**
-   * Asks the other replicas for a row that is damaged here. One that a lock guards is never written at LOCAL_QUORUM, so it
-   * is not lost with the copies of one datacenter: a former holder could else write over it.
+   * Reads a row that is corrupt here from the other replicas. If this datacenter has lost a fenced
+   * row, the other datacenters restore it: a former lock holder could otherwise overwrite it.
    */
   private async learn(key: Uint8Array): Promise<Outcome> {
     const until = this.time.now() + LEARNING
@@ -524,9 +525,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     if (!isLost || !(await this.parts.versions.knowsGuards())) return first
     const second = await asked({ ...read, ofMajority: true })
     if (second.kind !== 'row') return second
-    return second.value !== null && readVersion(second.value)?.guard?.free === false
-      ? second
-      : first
+    return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
   }
 
   /** Sets the timer once for all calls in a turn of the event loop, because it looks at all operations. */

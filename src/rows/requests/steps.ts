@@ -11,9 +11,13 @@
  *   a majority has it, the write is sent again, and taken. Of two locks that come one after the other only the first gets the row.
  * - The first read under each token is such a bid too. It then writes again, under the token, what it has found: so no write
  *   of a former holder that only some replicas have can come to light later.
+ * - With several datacenters, some of these steps need more replicas: see `datacenter-fencing.ts`.
  */
 import type { Level } from '../../base/level.js'
-import type { Operation, Outcome } from './coordinator.js'
+import { hasFeature } from '../../cluster/record/features.js'
+import { findPlaces } from './coordinator.js'
+import type { Failure, Operation, Outcome, RingReader } from './coordinator.js'
+import { spansDatacenters } from './datacenter-fencing.js'
 import { compareStamps, joined, levelWithFence, refusal } from '../store/guard.js'
 import { LAST_MOMENT, later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 import type { Ask } from './request.js'
@@ -54,6 +58,21 @@ export interface RowTarget {
   readonly key: Uint8Array
   /** The token that the client shows; null: none. */
   readonly fence: Fence | null
+  /** Whether the rules of `datacenter-fencing.ts` apply. */
+  readonly fencesDatacenters?: boolean
+  /** Whether the row has replicas in several datacenters. The ring may change during a request. */
+  readonly spansDatacenters?: () => boolean
+}
+
+export function createTarget(
+  ring: RingReader,
+  level: Level,
+  key: Uint8Array,
+  fence: Fence | null,
+): RowTarget {
+  const fencesDatacenters = hasFeature(ring.record?.features ?? 0, 'datacenterFencing')
+  const spans = (): boolean => spansDatacenters(findPlaces(ring, key))
+  return { level, key, fence, fencesDatacenters, spansDatacenters: spans }
 }
 
 /** A write cannot win over the stored version, for that has the greatest stamp possible. */
@@ -95,11 +114,15 @@ export function* writing(
   let isReady = knowsMoments || (fence === null && !repeats)
   let follows = fence !== null
   let isSpread = false
+  const isLocal =
+    target.fencesDatacenters === true && fence === null && target.level === 'LOCAL_QUORUM'
+  /** Whether a LOCAL_QUORUM write has found that the row is fenced, and so needs a global quorum. */
+  let isEscalated = isLocal && entry !== undefined && hasGuard(entry.value)
   for (;;) {
     if (entry === undefined || !isReady) {
       // A look, unlike a read, does not leave what it finds on a majority.
       const read = operation(target, { kind: 'read', key })
-      const found = yield isRead ? read : { ...read, looks: true }
+      const found = yield* runStep(target, isRead ? read : { ...read, looks: true }, isEscalated)
       if (found.kind !== 'row') {
         if (!isPassing(found, fence)) return found
         isRead = false
@@ -108,6 +131,10 @@ export function* writing(
       const held = heldIn(found)
       const refused = refusedBy(found, fence)
       if (refused !== undefined) return refused
+      if (isLocal && !isEscalated && held?.guard !== undefined) {
+        isEscalated = true
+        continue
+      }
       const unread = found.isDamaged === true ? latest : NO_MOMENT
       entry ??= stamps.stamped(later(held?.stamp ?? NO_MOMENT, unread), true)
       if (entry === undefined) return NO_LATER_STAMP
@@ -115,7 +142,7 @@ export function* writing(
         return yield* doneBy(target, entry, found)
       if (fence !== null && held?.guard?.lock !== fence.lock) {
         const bid = { ...fence, stamp: stamps.next() }
-        const shown = yield { ...operation(target, { kind: 'bid', key, bid }), looks: true }
+        const shown = yield* presentFirstToken(target, bid, { looks: true })
         if (shown.kind !== 'row' && isPassing(shown, fence)) continue
         const still = shown.kind === 'row' ? refusedBy(shown, fence) : shown
         if (still !== undefined) return still
@@ -124,9 +151,14 @@ export function* writing(
       follows = false
     }
     const ask = { kind: 'write', entry } as const
-    const sent = yield operation(target, follows ? { ...ask, follows } : ask)
+    const write = operation(target, follows ? { ...ask, follows } : ask)
+    const sent = yield* runStep(target, write, isEscalated)
     follows = false
-    if (sent.kind === 'open') continue
+    if (sent.kind === 'open') {
+      // A global quorum has the token now. If it is the row's first, every datacenter needs it.
+      isReady = !isFencedAcrossDatacenters(target)
+      continue
+    }
     if (sent.kind !== 'failed') return sent
     const { late, doubt = false } = sent
     if (late !== undefined && !isSpread && doubt) {
@@ -157,6 +189,7 @@ export function* writing(
     if (!isPassing(sent, fence)) return sent
     // Under the guard of a later holder it would win over what that holder has done since some replica took it.
     if (doubt && fence === null && hasGuard(entry.value)) return { ...sent, trouble: 'refused' }
+    isEscalated = isLocal
     isReady = false
     isRead = false
   }
@@ -171,7 +204,10 @@ export function* reading(target: RowTarget, stamps: Pick<Stamps, 'next'>): Reque
     if (refused !== undefined) return refused
     if (isEnough(found, heldIn(found), fence)) return found
     const bid = { ...fence, stamp: stamps.next() }
-    const shown = yield operation(target, { kind: 'bid', key, bid })
+    const isFirst = heldIn(found)?.guard === undefined
+    const shown = isFirst
+      ? yield* presentFirstToken(target, bid)
+      : yield operation(target, { kind: 'bid', key, bid })
     if (shown.kind === 'row') {
       const still = refusedBy(shown, fence)
       if (still !== undefined || shown.value === null) return still ?? shown
@@ -210,6 +246,36 @@ function readOfAll(key: Uint8Array): Operation {
 }
 
 // Rows that a lock guards.
+
+/** Presents a token for a row that has no guarded version yet. */
+function* presentFirstToken(
+  target: RowTarget,
+  bid: FenceToken,
+  options: Pick<Operation, 'looks'> = {},
+): RequestSteps {
+  const step = { ...operation(target, { kind: 'bid', key: target.key, bid }), ...options }
+  if (target.fencesDatacenters !== true || step.level !== 'QUORUM') return yield step
+  return explainFailure(target, yield { ...step, level: 'EACH_QUORUM' }, 'first-token')
+}
+
+/** Runs one step of a write, with a global quorum in addition if `isEscalated`. */
+function* runStep(target: RowTarget, step: Operation, isEscalated: boolean): RequestSteps {
+  if (!isEscalated) return yield step
+  return explainFailure(target, yield { ...step, alsoGlobal: true }, 'fenced-row')
+}
+
+function explainFailure(
+  target: RowTarget,
+  outcome: Outcome,
+  escalation: NonNullable<Failure['escalation']>,
+): Outcome {
+  const isExplained = outcome.kind === 'failed' && isFencedAcrossDatacenters(target)
+  return isExplained ? { ...outcome, escalation } : outcome
+}
+
+function isFencedAcrossDatacenters(target: RowTarget): boolean {
+  return target.fencesDatacenters === true && target.spansDatacenters?.() === true
+}
 
 function heldIn(outcome: Outcome): Version | undefined {
   return outcome.kind === 'row' && outcome.value !== null ? readVersion(outcome.value) : undefined

@@ -15,6 +15,7 @@ import { countFirst } from '../../base/place.js'
 import { BOUNDS_SPAN, BoundsMap, type Bounds } from './bounds.js'
 import {
   decideWrite,
+  HOLDER_OF_LOST_ROW,
   settled,
   type Origin,
   type WriteResult,
@@ -166,12 +167,18 @@ export class VersionedStore {
    * @param origin a client's new write is refused where it is stamped below the promise, or a lock
    *   guards the row; a copy of another replica is not
    */
-  put({ key, value }: Entry, origin: Origin = 'copy'): Promise<WriteResult> {
+  put(entry: Entry, origin: Origin = 'copy'): Promise<WriteResult> {
+    if (this.lost.size === 0) return this.putRow(entry, origin)
+    return this.retryRestore([entry]).then(() => this.putRow(entry, origin))
+  }
+
+  private putRow({ key, value }: Entry, origin: Origin): Promise<WriteResult> {
     let taken: WriteResult = { kind: 'written' }
     const judged = (held: Uint8Array | undefined): readonly Change[] => {
-      // The token alone in place of a lost row would say that the row was never written.
-      const isWhole = origin === 'holder' && this.lost.has(key.join())
-      const verdict = decideWrite(value, held, this.boundsAt(key), isWhole ? 'client' : origin)
+      const isLost = origin === 'holder' && this.lost.has(key.join())
+      const verdict = isLost
+        ? HOLDER_OF_LOST_ROW
+        : decideWrite(value, held, this.boundsAt(key), origin)
       taken = verdict.result
       return changeOf(key, verdict)
     }
@@ -192,6 +199,7 @@ export class VersionedStore {
 
   /** Merges new writes of clients, each as `put` does. Rejects where one of these rows is damaged for good. */
   async putAll(entries: readonly Entry[]): Promise<readonly WriteResult[]> {
+    if (this.lost.size > 0) await this.retryRestore(entries)
     const taken: WriteResult[] = []
     const changes = async (): Promise<readonly Change[]> => {
       const wanted: Change[] = []
@@ -279,7 +287,13 @@ export class VersionedStore {
       return value === held ? undefined : value
     }
     const last = { key, value: shown }
-    await this.enter({ lane: 'rows', bytes: key.length, changes, last })
+    const task: Task = { lane: 'rows', bytes: key.length, changes, last }
+    await this.queue(task).catch(async (error: unknown) => {
+      // The token cannot be stored with a corrupt row. The note makes this replica ask a global
+      // quorum, which has the token, before it lets any write replace the row.
+      if (error instanceof DamagedRow) await this.noteGuards()
+      return this.again(task, error)
+    })
     return value
   }
 
@@ -316,7 +330,7 @@ export class VersionedStore {
     const changes = async (): Promise<readonly Change[]> => {
       const bounds = this.boundsAt(key)
       let held: Uint8Array | undefined
-      let by = origin
+      let isCorrupt = false
       try {
         held = await this.storage.get(key)
         if (value === null) return []
@@ -324,10 +338,10 @@ export class VersionedStore {
         if (!(error instanceof DamagedRow)) throw error
         // No promise or floor applies: this copy is lost, so only the other replicas know the row.
         if (value === null || origin === 'copy') return [{ key, value }]
-        // A holder's write goes there whole: its token alone would say that the row was never written.
-        by = 'client'
+        isCorrupt = true
       }
-      const verdict = decideWrite(value, held, bounds, by)
+      const isLost = isCorrupt && origin === 'holder'
+      const verdict = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, held, bounds, origin)
       taken = verdict.result
       return changeOf(key, verdict)
     }
@@ -404,6 +418,20 @@ export class VersionedStore {
     if (this.mend === undefined || !isNew) throw last
     if ((await this.mend(last.key)) === 'lost') this.giveUp(last.key)
     await this.queue(task).catch((error: unknown) => this.again(task, error, last.key))
+  }
+
+  private async noteGuards(): Promise<void> {
+    if (this.hasGuards) return
+    await this.queue({ lane: 'rows', bytes: sizeOf([GUARDS]), changes: () => [GUARDS] })
+    this.hasGuards = true
+  }
+
+  /**
+   * Asks the other replicas again for those of the rows that were found lost. A lock may have
+   * fenced one since, and a write must not replace it without being checked against that token.
+   */
+  private async retryRestore(entries: readonly Entry[]): Promise<void> {
+    for (const { key } of entries) if (this.lost.has(key.join())) await this.mend?.(key)
   }
 
   private giveUp(key: Uint8Array): void {
@@ -484,7 +512,7 @@ export class VersionedStore {
       for (const { task } of able) if (task.last !== undefined) changeLast(changes, task.last)
       const isFirst = !this.hasGuards && changes.some(isGuarded)
       const latest = this.latest.take(changes)
-      if (isFirst) changes.unshift(GUARDS)
+      if (isFirst && !changes.includes(GUARDS)) changes.unshift(GUARDS)
       if (latest !== undefined) changes.unshift(latest)
       if (changes.length > 0) await this.storage.write(changes)
       this.hasGuards ||= isFirst

@@ -50,6 +50,13 @@ export interface WriteDecision {
   readonly value?: Uint8Array | null
 }
 
+/**
+ * The decision on a `holder` write to a row that is corrupt and cannot be restored. The token is
+ * not stored, because a token alone would say that the row was never written. The coordinator
+ * sends the write again once enough replicas know the token, and that write replaces the row.
+ */
+export const HOLDER_OF_LOST_ROW: WriteDecision = { result: { kind: 'open' } }
+
 /** The time of a guarded version, as promises and floors count: above all stamps. */
 const ABOVE: Millis = Infinity
 

@@ -1,0 +1,161 @@
+/**
+ * An exhaustive test of one row with fencing tokens, several datacenters, a range movement and lost
+ * disks. See `fencing-model/explore.ts`. Each scenario that fails at feature level 4 shows that the
+ * model can find the fault that level 5 prevents.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { network } from '../../src/ring/replication.js'
+import { sample } from '../soak.js'
+import { explore, type Scenario, type Violation } from './fencing-model/explore.js'
+import type { ClientRequest } from './fencing-model/requests.js'
+import type { Topology } from './fencing-model/timeline.js'
+import { idOf, newcomer } from './fixture.js'
+
+const FIXED_LEVEL = FEATURE_LEVELS.datacenterFencing
+const RELEASED_LEVEL = 4
+
+const write = (token: number): ClientRequest => ({ kind: 'write', token, dc: 'dc1' })
+const remove = (token: number): ClientRequest => ({ kind: 'delete', token, dc: 'dc1' })
+const read = (token: number): ClientRequest => ({ kind: 'read', token, dc: 'dc1' })
+const localWrite = (dc = 'dc2'): ClientRequest => ({ kind: 'write', dc })
+const inOrder = (...requests: ClientRequest[]): Scenario['script'] => requests.map((one) => [one])
+
+/** n1 and n2 are a global quorum, and n3 alone is the local quorum of dc2. */
+const STABLE: Topology = { nodes: ['dc1', 'dc1', 'dc2'] }
+const THREE_DATACENTERS: Topology = { nodes: ['dc1', 'dc2', 'dc3'] }
+const ADDING_DC2: Topology = {
+  ...STABLE,
+  replication: { dc1: 2 },
+  change: () => ({ kind: 'alter', name: 'shop', replication: network({ dc1: 2, dc2: 1 }) }),
+}
+const REMOVING_DESTROYED_DC2: Topology = {
+  nodes: ['dc1', 'dc1', 'dc1', 'dc2', 'dc2'],
+  destroyed: ['n4', 'n5'],
+  change: () => ({ kind: 'remove', hostIds: [idOf('n4'), idOf('n5')], loseData: true }),
+}
+
+const DECOMMISSIONING_IN_DC2: Topology = {
+  nodes: ['dc1', 'dc1', 'dc2', 'dc2'],
+  replication: { dc1: 2, dc2: 1 },
+  change: () => ({ kind: 'leave', hostId: idOf('n3'), force: false }),
+}
+
+function replacingDestroyed(name: string, dc: string): Topology {
+  return {
+    ...STABLE,
+    destroyed: [name],
+    change: (featureLevel) => {
+      const by = newcomer(`n4@${dc}/rack1`, 1, featureLevel)
+      return { kind: 'replace', hostId: idOf(name), by, loseData: true }
+    },
+  }
+}
+
+const FAULTS_OF_LEVEL_4: readonly (readonly [string, Violation, Scenario])[] = [
+  [
+    'a LOCAL_QUORUM write to a guarded row',
+    'lost write',
+    { topology: STABLE, script: inOrder(write(1), localWrite()) },
+  ],
+  [
+    'a LOCAL_QUORUM write after the holder has deleted the row',
+    'lost write',
+    { topology: STABLE, script: inOrder(remove(1), localWrite()) },
+  ],
+  [
+    'a LOCAL_QUORUM write after a deletion and a write of the next holder',
+    'lost write',
+    { topology: STABLE, script: inOrder(remove(1), write(2), localWrite()) },
+  ],
+  [
+    'a LOCAL_QUORUM write before the first read with a token',
+    'lost write',
+    { topology: STABLE, script: inOrder(localWrite(), read(1)) },
+  ],
+  [
+    'a LOCAL_QUORUM write during the first read with a token, while dc2 loses the row',
+    'lost write',
+    { topology: STABLE, script: [[read(1), localWrite()]], corrupts: ['n3'] },
+  ],
+  [
+    'a LOCAL_QUORUM write to a deleted row that dc2 loses',
+    'lost write',
+    { topology: STABLE, script: inOrder(remove(1), localWrite()), corrupts: ['n3'] },
+  ],
+  [
+    'a LOCAL_QUORUM write in dc3 while dc1 loses the row',
+    'lost write',
+    {
+      topology: THREE_DATACENTERS,
+      script: inOrder(write(1), read(2), localWrite('dc3')),
+      corrupts: ['n1'],
+    },
+  ],
+  [
+    'a LOCAL_QUORUM write in a datacenter that is being added',
+    'lost write',
+    { topology: ADDING_DC2, script: inOrder(remove(1), localWrite()) },
+  ],
+  [
+    'a LOCAL_QUORUM write while the replica in dc2 is decommissioned',
+    'lost write',
+    { topology: DECOMMISSIONING_IN_DC2, script: inOrder(remove(1), localWrite()) },
+  ],
+  [
+    'a write of a former holder to a deleted row that dc2 loses',
+    'stale token accepted',
+    { topology: STABLE, script: inOrder(remove(2), write(1)), corrupts: ['n3'] },
+  ],
+]
+
+describe.each(FAULTS_OF_LEVEL_4)('%s', (_, violation, scenario) => {
+  test(`ends in "${violation}" at feature level 4`, () => {
+    expect(explore(scenario, RELEASED_LEVEL).violation).toBe(violation)
+  })
+
+  test('is safe with datacenter fencing, and can still succeed', () => {
+    expect(explore(scenario, FIXED_LEVEL)).toEqual({ violation: undefined, canSucceed: true })
+  })
+})
+
+test('a later token, which only a global quorum has, survives the removal of a datacenter', () => {
+  // Without `addOverlapQuorum`, the remaining replicas each merge one other and can all miss it.
+  const script = inOrder(write(1), write(2), write(1))
+  const scenario = { topology: REMOVING_DESTROYED_DC2, script, flawlessRequests: sample(0, 1) }
+  expect(explore(scenario, RELEASED_LEVEL).violation).toBe('stale token accepted')
+  expect(explore(scenario, FIXED_LEVEL).violation).toBeUndefined()
+})
+
+const REQUESTS = [localWrite(), write(1), write(2), remove(1), remove(2), read(1), read(2)]
+
+function listScripts(length: number): ClientRequest[][] {
+  if (length === 0) return [[]]
+  return listScripts(length - 1).flatMap((script) => REQUESTS.map((next) => [...script, next]))
+}
+
+const ENVIRONMENTS: readonly (readonly [string, Omit<Scenario, 'script'>])[] = [
+  ['dc2 loses the row', { topology: STABLE, corrupts: ['n3'] }],
+  ['a replica in dc1 loses the row', { topology: STABLE, corrupts: ['n1'] }],
+  ['the replica in dc2 is decommissioned', { topology: DECOMMISSIONING_IN_DC2 }],
+  ['dc2 is added', { topology: ADDING_DC2 }],
+  ['the destroyed replica in dc2 is replaced', { topology: replacingDestroyed('n3', 'dc2') }],
+  ['a destroyed replica in dc1 is replaced', { topology: replacingDestroyed('n2', 'dc1') }],
+]
+
+describe.each(sample(ENVIRONMENTS, ENVIRONMENTS.slice(0, 1)))('while %s', (_, environment) => {
+  const findUnsafe = (scripts: readonly Scenario['script'][]) =>
+    scripts.filter((script) => explore({ ...environment, script }, FIXED_LEVEL).violation)
+
+  test.each(REQUESTS)('all sequences of requests that begin with %j are safe', (first) => {
+    const scripts = listScripts(sample(2, 1)).map((rest) => inOrder(first, ...rest))
+    expect(findUnsafe(scripts)).toEqual([])
+  })
+
+  test.each(sample(REQUESTS, []).concat(localWrite('dc1')))(
+    'a LOCAL_QUORUM write to a deleted row is safe concurrently with %j',
+    (other) => {
+      expect(findUnsafe([[[remove(1)], [localWrite(), other]]])).toEqual([])
+    },
+  )
+})

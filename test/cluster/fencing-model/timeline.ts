@@ -1,0 +1,72 @@
+/** The ring records and streaming tasks of one range movement, as the shipped planner makes them. */
+import { assert, known } from '../../../src/base/assert.js'
+import { encodeUtf8 } from '../../../src/base/utf8.js'
+import { tasksOf } from '../../../src/cluster/changes/copies.js'
+import type { RingChange } from '../../../src/cluster/intent.js'
+import { firstRecord } from '../../../src/cluster/plan/first.js'
+import { labelOf, type RingRecord } from '../../../src/cluster/record/record.js'
+import type { CopyTask } from '../../../src/cluster/ring-event.js'
+import type { HostId } from '../../../src/gossip/identity.js'
+import { holds } from '../../../src/ring/range.js'
+import { network } from '../../../src/ring/replication.js'
+import { rowKey, rowPlace } from '../../../src/rows/row.js'
+import { after, allAcks, idOf, newcomer } from '../fixture.js'
+
+export interface Topology {
+  /** The datacenter of each node, n1 first. */
+  readonly nodes: readonly string[]
+  /** The replication factor by datacenter. By default every node is a replica. */
+  readonly replication?: Readonly<Record<string, number>>
+  /** The change that moves the range. Without one, the ring stays as it is. */
+  readonly change?: (featureLevel: number) => RingChange
+  /** Nodes whose disks are destroyed when the movement begins. */
+  readonly destroyed?: readonly string[]
+}
+
+export interface Phase {
+  readonly record: RingRecord
+  readonly down: readonly HostId[]
+  /** The streaming that must complete before the next phase. */
+  readonly streaming?: { readonly target: HostId; readonly task: CopyTask }
+}
+
+export interface Timeline {
+  /** Every node of any phase. */
+  readonly hostIds: readonly HostId[]
+  /** The storage key of the model's only row. */
+  readonly key: Uint8Array
+  readonly phases: readonly Phase[]
+}
+
+export function buildTimeline(topology: Topology, featureLevel: number): Timeline {
+  const { nodes, change, destroyed = [], replication = countByDatacenter(nodes) } = topology
+  const founders = nodes.map((dc, i) => newcomer(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
+  let ring = after(firstRecord(founders, 0), [
+    { kind: 'create', name: 'shop', replication: network(replication) },
+  ])
+  const key = rowKey(labelOf(known(ring.record.keyspaces[0], 'a keyspace')), encodeUtf8('row'))
+  const { token } = known(rowPlace(key), 'the position of the row')
+  const phases: Phase[] = [{ record: ring.record, down: [] }]
+
+  if (change !== undefined) {
+    const down = destroyed.map(idOf)
+    ring = after(ring, [change(featureLevel)])
+    const { record } = ring
+    const move = known(record.moves[0], 'a movement')
+    for (const { hostId: target } of record.members)
+      for (const task of tasksOf(record, move, target))
+        if (holds(task.range, token)) phases.push({ record, down, streaming: { target, task } })
+    assert(phases.length > 1, 'the movement streams the row')
+    phases.push({ record, down })
+    while (ring.record.moves.length > 0) {
+      ring = after(ring, [], allAcks(ring))
+      phases.push({ record: ring.record, down })
+    }
+  }
+  const members = phases.flatMap(({ record }) => record.members.map(({ hostId }) => hostId))
+  return { hostIds: [...new Set(members)], key, phases }
+}
+
+function countByDatacenter(nodes: readonly string[]): Record<string, number> {
+  return Object.fromEntries(nodes.map((dc) => [dc, nodes.filter((each) => each === dc).length]))
+}

@@ -1,0 +1,119 @@
+/**
+ * Fencing tokens across datacenters, on the real key-value service and store. The exhaustive test is
+ * `test/cluster/fencing-model.test.ts`. Replicas a and b are in dc1, and c alone is in dc2.
+ */
+import { expect, test } from '@jest/globals'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { network } from '../../src/ring/replication.js'
+import { NO_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { hasGuard } from '../../src/rows/version.js'
+import { after, founders } from '../cluster/fixture.js'
+import { apple, NOON, replicas, row } from './three-replicas.js'
+
+const layout = after(founders('n1', 'n2', 'n3@dc2/rack1'), [
+  { kind: 'create', name: 'shop', replication: network({ dc1: 2, dc2: 1 }) },
+])
+const fence = { lock: 'till', token: 7 }
+const nextFence = { ...fence, token: 8 }
+const { key } = row(0, null)
+
+function createCluster(features: number = FEATURE_LEVELS.datacenterFencing) {
+  const cluster = replicas({ layout, features })
+  const local = { ...apple, level: 'LOCAL_QUORUM' } as const
+  const startLocalPut = (text: string) =>
+    cluster.c.kv.put({ ...local, value: encodeUtf8(text), seen: NO_MOMENT }, 90)
+  return {
+    ...cluster,
+    startLocalPut,
+    putInDc2: (text: string) => cluster.told(startLocalPut(text)),
+    getInDc2: () => cluster.told(cluster.c.kv.get(local, 90)),
+    remove: (token: typeof fence) => cluster.put('', { fence: token, value: null }),
+  }
+}
+
+test('the first token of a row is rejected while a datacenter is down, and says why', async () => {
+  const { a, c, down, told, get } = createCluster()
+  down.add(c.id)
+  const write = a.kv.put({ ...apple, value: encodeUtf8('1'), seen: NO_MOMENT, fence }, 90)
+  const read = a.kv.get({ ...apple, fence: nextFence }, 90)
+  await told(write)
+  const short = [{ refused: [] }, { refused: [c.id] }]
+  const failure = { outcome: { escalation: 'first-token', short } }
+  expect([await write, await read]).toMatchObject([failure, failure])
+  expect(await get()).toBeNull()
+})
+
+test('below feature level 5 the first token of a row needs only a global quorum', async () => {
+  const { c, down, put } = createCluster(4)
+  down.add(c.id)
+  expect(await put('1', { fence })).toBe('written')
+})
+
+test('later holders read, write and delete a guarded row while a datacenter is down', async () => {
+  const { c, down, put, get, remove, putInDc2 } = createCluster()
+  await put('1', { fence })
+  down.add(c.id)
+  expect(await get({ fence: nextFence })).toBe('1')
+  expect(await remove(nextFence)).toBe('written')
+  expect(await put('2', { fence: { ...fence, token: 9 } })).toBe('written')
+  down.clear()
+  expect(await putInDc2('3')).toBe('guarded')
+})
+
+test('an isolated datacenter accepts LOCAL_QUORUM writes only to rows that were never fenced', async () => {
+  const { a, b, down, remove, told, startLocalPut, putInDc2 } = createCluster()
+  down.add(a.id).add(b.id)
+  expect(await putInDc2('1')).toBe('written')
+  down.clear()
+  await remove(fence)
+  down.add(a.id).add(b.id)
+  const write = startLocalPut('2')
+  await told(write)
+  expect(await write).toMatchObject({ outcome: { kind: 'failed', escalation: 'fenced-row' } })
+})
+
+test('a LOCAL_QUORUM write to a row that its holder deleted is visible at both quorums', async () => {
+  const { c, down, get, remove, putInDc2, getInDc2 } = createCluster()
+  await remove(fence)
+  expect([await putInDc2('1'), await getInDc2()]).toEqual(['written', '1'])
+  down.add(c.id)
+  expect(await get()).toBe('1')
+})
+
+test('a datacenter that loses a deleted row gets its token back from the others', async () => {
+  const { b, c, down, put, remove } = createCluster()
+  await put('1', { fence })
+  down.add(b.id)
+  await remove(nextFence)
+  down.clear()
+  c.storage.isDamaged = true
+  expect(await put('from the former holder', { fence })).toBe('guarded')
+})
+
+test('the first read with a token succeeds although the only replica in dc2 is corrupt', async () => {
+  const { c, put, get, putInDc2 } = createCluster()
+  await put('1')
+  c.storage.isDamaged = true
+  expect([await get({ fence }), await putInDc2('2')]).toEqual(['1', 'guarded'])
+})
+
+test('a replica that could not store a token checks for it before a write replaces the row', async () => {
+  const { a, b, c, told, put, putInDc2 } = createCluster()
+  await put('1')
+  c.storage.isDamaged = true
+  const bid = { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } }
+  // The token reaches c first, so c finds the row lost and unfenced.
+  const stored = c.versions.bid(key, bid).then(hasGuard, () => false)
+  await told(a.kv.get(apple, 90))
+  expect(await stored).toBe(false)
+  for (const { versions } of [a, b]) await versions.bid(key, bid)
+  expect(await putInDc2('2')).toBe('guarded')
+})
+
+test('a write with the first token replaces a row that all replicas have lost', async () => {
+  const { a, b, c, put, get } = createCluster()
+  await put('1')
+  for (const { storage } of [a, b, c]) storage.isDamaged = true
+  expect([await put('2', { fence }), await get()]).toEqual(['written', '2'])
+})
