@@ -7,7 +7,7 @@ import { DRIFT, sessionTtl, SILENCE } from '../../src/cluster/locks/times.js'
 import { DATAGRAM_MAX } from '../../src/gossip/dissemination/message-sender.js'
 import { NO_LOCKS, restoreLocks } from '../../src/cluster/locks/voter.js'
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
-import type { LockVoters } from '../../src/cluster/record/record.js'
+import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import { microsOf } from '../clock.js'
 import type { VirtualHost } from '../host.js'
 import { Kernel } from '../kernel.js'
@@ -35,6 +35,8 @@ export interface LockWorldOptions {
 
 /** The time until an agent learns of new voters when a message has shown that there are some. */
 const CATCHING_UP: Millis = 20
+/** How often an agent that is cut off tries to fetch a newer ring record. */
+const RECORD_RETRY_MS: Millis = 100
 /** Time between two looks whether a process that stands still has gone on. */
 const AGAIN: Millis = 1
 /** A timer that is looked at within this time is not late. */
@@ -113,9 +115,25 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     for (const host of this.hosts) this.hearNews(host)
   }
 
-  /** Lets every agent that runs learn of the newest voters at once. */
+  /** Delivers the newest ring record to every running agent at once, also through partitions. */
   learnAll(): void {
-    for (const host of this.live) this.learn(host)
+    for (const host of this.live) this.learn(host, true)
+  }
+
+  /** Delivers one ring record, by its index in `committees.seats`, whatever the network does. */
+  deliverRecord(host: VirtualLockHost, index: number): void {
+    this.acted.set(host, index)
+    this.tell(host, { kind: 'seat', seats: this.seatsOf(host) })
+  }
+
+  /** Makes the next start of an agent use an earlier ring record, as a stale disk does. */
+  rollBackRecord(host: VirtualLockHost, index: number): void {
+    this.acted.set(host, Math.min(index, this.recordIndex(host)))
+  }
+
+  /** The index in `committees.seats` of the newest ring record that an agent has. */
+  recordIndex(host: VirtualLockHost): number {
+    return this.acted.get(host) ?? 0
   }
 
   /** Does something on a host after `span`, or later if it stands still then, unless its process has ended. */
@@ -148,22 +166,44 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
 
   private seatsOf(host: VirtualLockHost): LockVoters {
     const { seats } = this.former.get(host) ?? this.committees
-    return known(seats[this.acted.get(host) ?? 0], 'a committee')
+    return known(seats[this.recordIndex(host)], 'a committee')
   }
 
   private hearNews(host: VirtualLockHost): void {
     this.after(this.chance.between(0, this.settings.news), () => this.learn(host))
   }
 
-  private learn(host: VirtualLockHost): void {
+  /** Delivers the newest ring record as soon as the agent is awake and the network allows it. */
+  private learn(host: VirtualLockHost, ignoresNetwork = false): void {
     const { committees } = this
-    const newest = committees.seats.length - 1
-    this.whenAwake(host, host.life, 0, () => {
-      if (this.acted.get(host) === newest || this.isBehind(host)) return
+    const { life } = host
+    this.whenAwake(host, life, 0, () => {
+      const newest = committees.seats.length - 1
+      if (this.recordIndex(host) === newest || this.isBehind(host)) return
       if (committees !== this.committees) return
-      this.acted.set(host, newest)
-      this.tell(host, { kind: 'seat', seats: this.seatsOf(host) })
+      if (ignoresNetwork || this.canLearn(host, newest)) this.deliverRecord(host, newest)
+      else this.whenAwake(host, life, RECORD_RETRY_MS, () => this.learn(host))
     })
+  }
+
+  /**
+   * Whether a ring record can reach an agent: from a running agent that has it, or from a majority
+   * of the members, which is where records are decided.
+   */
+  private canLearn(host: VirtualLockHost, index: number): boolean {
+    const members = this.hosts.filter((each) => !this.isBehind(each))
+    const reachable = members.filter(
+      (each) => each === host || (this.isLinkUp(host, each) && this.isLinkUp(each, host)),
+    )
+    return (
+      reachable.length >= majority(members.length) ||
+      reachable.some((each) => each.node !== undefined && this.recordIndex(each) === index)
+    )
+  }
+
+  private isLinkUp(from: VirtualLockHost, to: VirtualLockHost): boolean {
+    const { passes, barriers } = this.network
+    return passes(from, to) && barriers.loss(from.index, to.index, microsOf(this.now)) < 1
   }
 
   private birth(host: VirtualLockHost, now: Millis, random: Random): LockAgent {

@@ -13,6 +13,11 @@ export type EventOf<K extends Kind> = Extract<LockEvent, { kind: K }>
 
 export const TTL: Millis = 10_000
 
+interface Backup {
+  readonly disk: ReadonlyMap<string, Uint8Array>
+  readonly record: number
+}
+
 export class Stage {
   readonly world: LockWorld
   private claims = 0
@@ -40,6 +45,37 @@ export class Stage {
 
   release(by: string, claim: number): void {
     this.world.tell(this.host(by), { kind: 'lock.release', claims: [claim] })
+  }
+
+  /** Restarts an agent. With a backup, its disk and its ring record are rolled back first. */
+  restart(name: string, backup?: Backup): void {
+    const host = this.host(name)
+    this.world.crash(host)
+    if (backup !== undefined) {
+      host.disk = new Map(backup.disk)
+      this.world.rollBackRecord(host, backup.record)
+    }
+    this.world.start(host)
+  }
+
+  backUp(name: string): Backup {
+    const host = this.host(name)
+    return { disk: new Map(host.disk), record: this.world.recordIndex(host) }
+  }
+
+  /** Splits the network. Agents that are in no group reach nobody. */
+  partition(...groups: readonly (readonly string[])[]): void {
+    this.world.network.passes = (from, to) =>
+      groups.some((group) => group.includes(from.name) && group.includes(to.name))
+  }
+
+  heal(): void {
+    this.world.network.passes = () => true
+  }
+
+  /** Whether a claim was granted and has not been lost since. */
+  holds(claim: number): boolean {
+    return this.told('lock.granted', claim).length > this.told('lock.lost', claim).length
   }
 
   /** What a claim was told of one kind, the last one last. */

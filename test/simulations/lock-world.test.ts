@@ -1,0 +1,33 @@
+/** How the lock simulator delivers ring records. */
+import { expect, test } from '@jest/globals'
+import { disturb } from '../../simulations/disturbance.js'
+import { Stage } from '../cluster/locks/stage.js'
+
+test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
+  'a paused agent ends up with the newer of two ring records, %d ms apart',
+  (gap) => {
+    const stage = new Stage(3, 1)
+    const { world } = stage
+    const paused = stage.host('n3')
+    world.stall(paused, 10.05)
+    for (const voter of ['n1', 'n2']) {
+      world.run(gap)
+      world.committees.beginAnew(world.idsOf([voter]))
+      world.learnAll()
+    }
+    world.run(100)
+    expect(world.recordIndex(paused)).toBe(2)
+  },
+)
+
+test('a partition holds back a ring record from the minority until it heals', () => {
+  const { world } = new Stage(5, 3)
+  disturb(world, { kind: 'partition', sides: [['n1', 'n2']], span: 5000 }, () => undefined)
+  world.committees.change(world.idsOf(['n3', 'n4', 'n5']))
+  world.announce()
+  const records = (): number[] => world.hosts.map((host) => world.recordIndex(host))
+  world.run(4900)
+  expect(records()).toEqual([0, 0, 1, 1, 1])
+  world.run(1000)
+  expect(records()).toEqual([1, 1, 1, 1, 1])
+})
