@@ -112,6 +112,8 @@ interface Attempt {
   /** The grant of another agent whose end this attempt waits for. */
   rival: Rival | null
   proposed: LockValue | null
+  /** A lease that a majority of the current acceptors had revoked before this ballot began. */
+  revoked: SessionId | null
   /** Failed ballots in a row. */
   vain: number
   /** Ballots in a row that too few voters answered. */
@@ -381,6 +383,7 @@ export class Claims {
       outranked: new Set(),
       rival: null,
       proposed: null,
+      revoked: null,
       vain: 0,
       unanswered: 0,
       late: 0,
@@ -403,6 +406,8 @@ export class Claims {
     for (const heard of [states, accepted, outranked]) heard.clear()
     attempt.phase = 'prepare'
     attempt.insists = insists
+    const rival = attempt.rival?.holder.session
+    if (rival !== undefined && this.holders.isClosed(rival)) attempt.revoked = rival
     attempt.ballot = ++this.top
     this.promised.delete(name)
     this.runAt(attempt, now + this.patience(attempt))
@@ -449,6 +454,15 @@ export class Claims {
       const isEnding = states.some((state) => state.closed && state.value.token === value.token)
       if (isEnding && value.holder !== null) this.holders.hurry(value.holder.session, now)
       return
+    }
+    // Revocations prove that a lease has ended only if this configuration was still in charge after
+    // the last of them: a later one may have renewed the lease meanwhile. Promises for a ballot
+    // that began after the revocations prove that, so a takeover needs such a ballot.
+    const lease = value.holder?.session
+    const isTakeover = lease !== undefined && lease.host !== this.self
+    if (isTakeover && (attempt.revoked === null || !isSame(attempt.revoked, lease))) {
+      attempt.revoked = lease
+      return this.prepare(attempt, now, true)
     }
     attempt.insists = true
     const promised = states.filter((state) => state.promised).length
@@ -692,6 +706,7 @@ export class Claims {
     this.lease.seat(seats.voters, now)
     for (const attempt of this.attempts.values()) {
       attempt.rival = null
+      attempt.revoked = null
       // New voters answer nothing while they copy: whoever waits through many committees would grow ever more patient.
       attempt.late = 0
       if (attempt.phase !== 'paused') this.prepare(attempt, now)

@@ -1,0 +1,86 @@
+/** A waiter takes a lock over from a holder whose lease the acceptors have revoked. */
+import { expect, test } from '@jest/globals'
+import { known } from '../../../src/base/assert.js'
+import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import type { LockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { Stage } from './stage.js'
+
+const TTL_MS = 2000
+/** Longer than an acceptor waits before it may revoke a silent lease. */
+const EXPIRY_MS = 3000
+
+test('revocations that straddle a reconfiguration do not give a lock a second holder', () => {
+  const stage = new Stage(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
+  const { world } = stage
+  const { network } = world
+  const [holder, waiter] = ['n5', 'n6']
+  const held = stage.ask(holder, 'doc')
+  stage.granted(held)
+
+  // The waiter's ballots time out for a while, which raises its ballot timeout to about 10 s.
+  const waiting = stage.ask(waiter, 'doc')
+  let prepare: Uint8Array | undefined
+  let leaseQuery: LockMessage | undefined
+  network.onSent = ({ from, bytes }) => {
+    const message = from.name === waiter ? readLockMessage(bytes) : undefined
+    if (message?.body.kind === 'silent') leaseQuery = message
+    if (message?.body.kind === 'asks' && message.body.asks[0]?.kind === 'prepare') prepare = bytes
+  }
+  world.run(100)
+  stage.partition(['n1', 'n2', 'n3', 'n4', holder])
+  world.run(25_000)
+
+  const deliver = (to: string, bytes: Uint8Array | undefined): void => {
+    const { address } = stage.host(waiter)
+    world.inject(stage.host(to).address, address, known(bytes, 'a message'), 'stream')
+    world.run(20)
+  }
+  // A waiter sends this request when delayed replies make a live lease look expired.
+  const revokeAt = (acceptor: string): void => {
+    const { head, body } = known(leaseQuery, 'a lease query')
+    if (body.kind === 'silent')
+      deliver(acceptor, lockBytes({ head, body: { ...body, close: true } }))
+  }
+
+  // n1 alone revokes the live lease, and promises the waiter's next ballot.
+  stage.partition(['n2', 'n3', 'n4', holder])
+  world.run(EXPIRY_MS)
+  revokeAt('n1')
+  stage.partition(['n2', 'n3', 'n4', holder], ['n1', waiter])
+  prepare = undefined
+  world.until(() => prepare !== undefined, 30_000)
+  world.run(20)
+
+  // n4 replaces n1. n3 and n4 renew the lease, while n2 and the waiter miss the new record.
+  stage.partition(['n1', 'n3', 'n4', holder])
+  world.committees.change(world.idsOf(['n2', 'n3', 'n4']))
+  for (const name of ['n1', 'n3', 'n4', holder]) world.deliverRecord(stage.host(name), 1)
+  world.run(EXPIRY_MS)
+
+  // n2 revokes the lease too, and then receives the delayed prepare: a majority with n1.
+  revokeAt('n2')
+  stage.partition(['n1', 'n3', 'n4', holder], ['n2', waiter])
+  deliver('n2', prepare)
+
+  // n2 brings whatever it has accepted into the new configuration.
+  stage.heal()
+  world.learnAll()
+  world.run(30_000)
+  expect([stage.holds(held), stage.holds(waiting)]).toEqual([true, false])
+})
+
+test('a takeover from a dead holder needs one prepare after its lease is revoked', () => {
+  const stage = new Stage(5, 3, { ttl: TTL_MS })
+  const { world } = stage
+  stage.granted(stage.ask('n4', 'doc'))
+  const waiting = stage.ask('n5', 'doc')
+  world.crash(stage.host('n4'))
+  const forcedBallots = new Set<number>()
+  world.network.onSent = ({ bytes }) => {
+    const body = readLockMessage(bytes)?.body
+    for (const request of body?.kind === 'asks' ? body.asks : [])
+      if (request.kind === 'prepare' && request.insists) forcedBallots.add(request.ballot)
+  }
+  const { token } = stage.granted(waiting, 2 * EXPIRY_MS)
+  expect([...forcedBallots]).toEqual([token])
+})
