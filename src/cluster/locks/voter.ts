@@ -58,8 +58,13 @@ const TEXTS_IN_PIECE = 3
 const COPY_AGAIN: Millis = 500
 /** The wait before a voter repeats its first write, if the disk refused that. */
 const STORE_AGAIN: Millis = 1000
-/** Ballots that can be promised in memory after one write of the ceiling. */
-const STRIDE = 2 ** 20
+/**
+ * Ballots that can be promised in memory after one write of the ceiling. A restart skips them, and
+ * ballots must not outrun the wall clock (BALLOTS_A_MILLI). This is 64 ms of that clock, and a
+ * restarted acceptor reveals its ceiling only after a startup grace period of over 3 s, so even
+ * five acceptors in a crash loop fall behind the clock.
+ */
+const STRIDE = 2 ** 13
 /** The wait before further agents are told of a free lock: longer than the first ones need to take it. */
 const OFFER_AGAIN: Millis = 200
 /** How long an erasure waits for another write that takes it along. */
@@ -306,6 +311,7 @@ export class Voter {
 
   work(now: Millis): void {
     if (now >= this.settleAt) {
+      if (this.phase === 'resting') this.raiseFloorToClock(now)
       this.endRest()
       this.settle()
     }
@@ -397,8 +403,16 @@ export class Voter {
 
   /** An earlier ring, of which nobody knows any more, may have used ballots, and its sessions may still last. */
   private outlastForgotten(now: Millis): void {
-    this.registers.raise(this.ballotsBefore(now))
+    this.raiseFloorToClock(now)
     this.restsUntil = Math.max(this.restsUntil, now + this.forgotten)
+  }
+
+  /**
+   * Counts all ballots up to the wall clock as promised. This is repeated at the end of a lease
+   * grace period, which makes that period a margin for earlier ballots that ran ahead of the clock.
+   */
+  private raiseFloorToClock(now: Millis): void {
+    this.registers.raise(this.ballotsBefore(now))
   }
 
   private rest(left: Millis, now: Millis): void {
@@ -425,7 +439,9 @@ export class Voter {
   private beginEmpty(resets: number, now: Millis): void {
     this.dropAll()
     this.restsUntil = now + TTL_MAX
-    const ceiling = Math.max(resets * RESET, this.ballotsBefore(now))
+    // An acceptor that survives the recovery knows how far the earlier ballots went.
+    const known = Math.max(this.status.ceiling, this.registers.highest)
+    const ceiling = Math.max(known, resets * RESET, this.ballotsBefore(now))
     this.registers = new Registers(ceiling)
     this.status = { ...this.status, resets, votes: false, ceiling }
   }
@@ -505,6 +521,7 @@ export class Voter {
     const { registers } = this
     const votes = this.phase === 'voting'
     if (now < this.restsUntil || (!votes && this.seats?.before.includes(this.self) !== true)) return
+    if (this.restsUntil > 0) this.raiseFloorToClock(now)
     const names = pieceOf(registers.names(after, '', PIECE))
     this.outbox.say(to, {
       kind: 'copied',
