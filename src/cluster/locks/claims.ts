@@ -698,6 +698,7 @@ export class Claims {
   seat(seats: LockVoters, now: Millis): void {
     const { seats: before } = this
     this.seats = seats
+    this.lease.departing = seats.before.filter((host) => !seats.voters.includes(host))
     if (before?.since === seats.since) return
     this.promised.clear()
     // After a recovery the registers are empty, so all locks are lost.
@@ -831,6 +832,11 @@ export class Lease {
   private sent: Millis = 0
   /** The committee; at most five. */
   private voters: readonly HostId[] = []
+  /**
+   * Acceptors that are leaving the configuration. They do not answer renewals, but need the write
+   * count in them to detect a stale disk before they transfer their state.
+   */
+  departing: readonly HostId[] = []
 
   constructor(outbox: LockOutbox, host: HostId, ttl: Millis, opensAt: Millis) {
     this.outbox = outbox
@@ -897,7 +903,7 @@ export class Lease {
     if (now < this.renewAt) return
     this.sent = now
     this.renewAt = now + this.ttl / HURRY
-    for (const voter of this.voters)
+    for (const voter of [...this.voters, ...this.departing])
       this.outbox.say(voter, { kind: 'renew', session: this.id, sent: now }, 'datagram')
   }
 

@@ -295,7 +295,9 @@ export class Locks {
     const address = members.addressOf(to)
     const isTaken = (by: HostId): boolean =>
       members.isPresent(by) && members.addressOf(by) === address
-    return members.isPresent(to) || this.seats?.voters.some(isTaken) !== true ? address : undefined
+    if (members.isPresent(to)) return address
+    const { voters = [], before = [] } = this.seats ?? {}
+    return voters.some(isTaken) || before.some(isTaken) ? undefined : address
   }
 
   private post({ to, body, via }: Letter, effects: Effect<LockEvent>[], now: Millis): void {

@@ -226,8 +226,9 @@ export class Voter {
    */
   private restsUntil: Millis = 0
   /**
-   * Until then only renewals are answered. Their senders remember the writes of this voter, so an old copy
-   * of the disk is noticed before it can do harm.
+   * The end of the startup grace period, in which only renewals are answered. Their senders remember
+   * this acceptor's write count, so a stale disk is detected before it does harm. State transfers
+   * wait too: sending would spread stale state, and receiving would raise the write count.
    */
   private readonly quietUntil: Millis
 
@@ -323,19 +324,21 @@ export class Voter {
 
   hear({ head, body }: LockMessage, via: LetterWay, now: Millis): void {
     if (this.muted) return
-    if (body.kind === 'copied') return this.takeCopy(head.sender, body)
+    const isStarting = now < this.quietUntil
+    if (body.kind === 'copied') return isStarting ? undefined : this.takeCopy(head.sender, body)
     // Else the question is for a voter that lived at this address before, and whose writes others remember. Agents of
     // earlier releases go on asking it when the one here votes too.
     const { voters = [], before = [] } = this.seats ?? {}
-    const asked = body.kind === 'copy' ? [...voters, ...before] : voters
+    const asked = body.kind === 'copy' || body.kind === 'renew' ? [...voters, ...before] : voters
     if (!asked.includes(this.self)) return
     if (head.writes > this.writes) return this.isNew ? undefined : this.mute()
-    if (body.kind === 'copy') return this.sendCopy(head.sender, body.after, now)
+    if (body.kind === 'copy')
+      return isStarting ? undefined : this.sendCopy(head.sender, body.after, now)
     if (this.phase !== 'voting') return
     if (body.kind === 'renew') return this.renew(body, now)
     // An end gets no answer: whoever asks later learns of it.
     if (body.kind === 'end') return this.refuse(body.session, body.session.host, now)
-    if (now < this.quietUntil) return
+    if (isStarting) return
     switch (body.kind) {
       case 'asks':
         return this.answer({ host: head.sender, life: body.life, via }, body.asks, now)
@@ -489,11 +492,11 @@ export class Voter {
 
   /** Begins to copy from the committee before, and from the new voters, which answer once they vote. */
   private beginCopying({ since, before, voters }: LockVoters, now: Millis): void {
+    const askAt = Math.max(now, this.quietUntil)
     this.sources.clear()
     for (const host of [...before, ...voters])
-      if (host !== this.self)
-        this.sources.set(host, { after: '', votes: true, done: false, askAt: now })
-    this.copyAt = now
+      if (host !== this.self) this.sources.set(host, { after: '', votes: true, done: false, askAt })
+    this.copyAt = askAt
     // The only voter has told the ring that it has copied, and its disk does not know of that.
     if (this.sources.size === 0 && this.status.since < since) this.mute()
   }
