@@ -5,6 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { PARTING } from '../../src/cluster/locks/times.js'
+import { restoreLocks } from '../../src/cluster/locks/voter.js'
 import { majority } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
@@ -139,7 +140,7 @@ class LockRun {
       case 'crash':
       case 'restart':
       case 'outage':
-        if (act.kind === 'restart' && act.disk === 'old') checks.count('old disks')
+        if (act.kind === 'restart' && act.disk === 'old') this.rollBackRecords(act.nodes)
         for (const name of act.nodes) {
           this.callers.kill(world.host(name))
           this.mourn(world.host(name))
@@ -149,6 +150,18 @@ class LockRun {
     }
     disturb(world, act, (host) => this.start(host))
     if (act.kind === 'disk' && act.storing === 'hangs') this.replug(act.nodes, act.span)
+  }
+
+  /** A stale disk may also lack the ring records after the configuration that it last voted in. */
+  private rollBackRecords(names: readonly string[]): void {
+    const { world, checks } = this
+    checks.count('old disks')
+    for (const host of names.map((name) => world.host(name))) {
+      const restored = restoreLocks(host.formerDisk)
+      const since = typeof restored === 'string' ? 0 : restored.status.since
+      const index = world.committees.seats.findIndex((seats) => seats.since >= since)
+      world.rollBackRecord(host, Math.max(0, index))
+    }
   }
 
   /**

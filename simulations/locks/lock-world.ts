@@ -86,6 +86,11 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     this.committees = new Committees(hosts.slice(0, voters).map(({ hostId }) => hostId))
   }
 
+  /** The wall clock of all agents, in epoch milliseconds. */
+  get wallTime(): number {
+    return EPOCH + this.now
+  }
+
   /** Whether an agent is in a ring that has ended. */
   isBehind(host: VirtualLockHost): boolean {
     return this.former.has(host)
@@ -224,7 +229,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
           addressOf: (hostId) => this.addresses.get(hostId),
           isPresent: () => true,
           isForgetful: () => this.ended > 0,
-          time: () => EPOCH + this.now,
+          time: () => this.wallTime,
         },
         generation: host.life * GENERATIONS,
         isWild: this.settings.isWild,

@@ -52,6 +52,7 @@ import { RingVoter, VoteMemory } from './changes/voter.js'
 import { Requests } from './changes/requests.js'
 import { Rules } from './changes/rules.js'
 import { Claims, LockHolders, Lease } from './locks/claims.js'
+import { ConfigurationProbe } from './locks/configuration-probe.js'
 import { Fragments } from './locks/fragments.js'
 import { LockOutbox } from './locks/lock-outbox.js'
 import { Locks, Queries } from './locks/locks.js'
@@ -71,6 +72,7 @@ export const nodeClasses: Classes = {
   Claims,
   Clocks,
   ClusterIdentity,
+  ConfigurationProbe,
   Contacts,
   Counters,
   Counts,

@@ -50,7 +50,7 @@ test('nobody is served once the only voter has noticed that its disk is an old c
     ],
     trouble: 4550,
   }
-  const { violations, counts } = runLocks(scenario, 11)
+  const { violations, counts } = runLocks(scenario, 10)
   expect(violations).toEqual([])
   expect(counts['voters muted']).toBe(1)
   // Here the disk is from before its seat, and nobody remembers a later write.

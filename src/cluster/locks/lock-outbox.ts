@@ -17,6 +17,8 @@ export interface Letter {
   readonly to: HostId
   readonly body: LockBody
   readonly via: LetterWay
+  /** The configuration to name in the header, instead of the sender's own. */
+  readonly since?: number
 }
 
 /** An agent in one of its lives, by its generation. */
@@ -48,6 +50,14 @@ export class LockOutbox {
 
   say(to: HostId, body: LockBody, via: LetterWay = 'stream'): void {
     this.letters.push({ to, body, via })
+  }
+
+  /**
+   * Asks an agent which configuration it is in. Agents of every version answer a request from an
+   * outdated configuration with `newer`, whatever the request is, and no configuration has epoch 0.
+   */
+  probeConfiguration(to: HostId): void {
+    this.letters.push({ to, body: { kind: 'copy', after: '' }, via: 'stream', since: 0 })
   }
 
   /** Answers the way the question came. */

@@ -52,7 +52,7 @@ export interface LastWord {
 export interface LockStanding {
   /** Whether the node is a lock voter and answers. */
   readonly votes: boolean
-  /** Whether its disk was found to be an old copy: then it never votes again. */
+  /** Whether its disk was found to be stale. It then votes only in a later configuration. */
   readonly muted: boolean
 }
 
@@ -132,9 +132,9 @@ export class Locks {
 
   /** What the ring has to hear of this voter since the last call: it has copied all registers, or its disk is an old copy. */
   takeNews(): string {
-    const { copied, muted } = this.voter
+    const { copied, needsReplacement } = this.voter
     const { seats: locks = null, features } = this
-    const old = muted ? oldLocksOf({ locks, features }) : undefined
+    const old = needsReplacement ? oldLocksOf({ locks, features }) : undefined
     const news = copied > 0 ? handoverName(copied) : (old ?? '')
     if (news === this.told) return ''
     this.told = news
@@ -215,6 +215,7 @@ export class Locks {
     }
     this.claims.expire(now)
     if (!isOfVoter || body.kind === 'copied') this.voter.hear(message, via, now)
+    else if (body.kind === 'newer') this.voter.handleProbeReply(head.sender)
     else if (body.kind === 'listed' || body.kind === 'looked') this.queries.hear(head.sender, body)
     else {
       this.claims.hear(head.sender, body, now)
@@ -300,10 +301,11 @@ export class Locks {
     return voters.some(isTaken) || before.some(isTaken) ? undefined : address
   }
 
-  private post({ to, body, via }: Letter, effects: Effect<LockEvent>[], now: Millis): void {
+  private post(letter: Letter, effects: Effect<LockEvent>[], now: Millis): void {
+    const { to, body, via, since = this.seats?.since ?? 0 } = letter
     const writes = OF_VOTERS.includes(body.kind) ? this.voter.writes : (this.writes.get(to) ?? 0)
     const { self: sender, cluster } = this
-    const message = { head: { sender, cluster, since: this.seats?.since ?? 0, writes }, body }
+    const message = { head: { sender, cluster, since, writes }, body }
     if (to === this.self) {
       this.hear(message, via, now)
       return

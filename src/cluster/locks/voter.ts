@@ -14,6 +14,7 @@
  * The file follows the life of a voter: how it takes a seat, what it answers, when it ends a session,
  * how it writes. The registers, sessions and queues that it keeps in memory stand at the end.
  */
+import { known } from '../../base/assert.js'
 import { flag, parse, struct, varint, type Infer } from '../../base/codec.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
@@ -23,6 +24,7 @@ import type { HostId } from '../../gossip/identity.js'
 import { hasFeature } from '../record/features.js'
 import { bytesOf } from '../record/fields.js'
 import { majority, type LockVoters } from '../record/record.js'
+import { ConfigurationProbe } from './configuration-probe.js'
 import type { ListedLock, VoterSight } from './lock-event.js'
 import type { LockAnswer, LockAsk, AskOf, BodyOf, CopiedRegister } from './lock-message.js'
 import type { LockGrant, LockMessage } from './lock-message.js'
@@ -89,7 +91,7 @@ const VoterStatus = struct({
   writes: varint,
   /** Whether the disk has all registers that the committee began with. */
   votes: flag,
-  /** Whether the disk was found to be an old copy: then this node never votes again. */
+  /** Whether the disk was found to be stale. The node then votes only in a later configuration. */
   muted: flag,
 })
 type VoterStatus = Infer<typeof VoterStatus>
@@ -251,6 +253,8 @@ export class Voter {
   /** How far each other voter is copied; bounded by the voters of two committees. */
   private readonly sources = new Map<HostId, Source>()
   private copyAt: Millis = NEVER
+  /** Runs only while the disk is known to be stale. */
+  private readonly probe: ConfigurationProbe
 
   private status: VoterStatus
   /** The status that the disk is known to have. */
@@ -273,6 +277,7 @@ export class Voter {
     this.forgotten = forgotten
     this.members = members
     this.outbox = outbox
+    this.probe = new ConfigurationProbe(self, outbox)
     this.status = restored.status
     this.stored = restored.status
     this.registers = new Registers(restored.status.ceiling)
@@ -300,14 +305,19 @@ export class Voter {
     return this.status.muted
   }
 
+  /** Whether the ring should reconfigure without this acceptor, because its disk is stale. */
+  get needsReplacement(): boolean {
+    return this.muted && !this.probe.isPending
+  }
+
   get writes(): number {
     return this.stored.writes
   }
 
   get wakeAt(): Millis {
     const [offer] = this.offers.values()
-    const { settleAt, copyAt, eraseAt, turns } = this
-    return Math.min(settleAt, copyAt, eraseAt, turns.wakeAt, offer?.againAt ?? NEVER)
+    const { settleAt, copyAt, eraseAt, turns, probe } = this
+    return Math.min(settleAt, copyAt, eraseAt, turns.wakeAt, probe.wakeAt, offer?.againAt ?? NEVER)
   }
 
   work(now: Millis): void {
@@ -317,6 +327,7 @@ export class Voter {
       this.settle()
     }
     if (now >= this.copyAt) this.requestCopies(now)
+    this.probe.work(now)
     this.offerAgain(now)
     for (const [asker, ask] of this.turns.due(now)) this.answer(asker, [ask], now)
     if (now >= this.eraseAt) for (const [key] of this.takeErasures()) this.outbox.persist(key, null)
@@ -331,7 +342,7 @@ export class Voter {
     const { voters = [], before = [] } = this.seats ?? {}
     const asked = body.kind === 'copy' || body.kind === 'renew' ? [...voters, ...before] : voters
     if (!asked.includes(this.self)) return
-    if (head.writes > this.writes) return this.isNew ? undefined : this.mute()
+    if (head.writes > this.writes) return this.isNew ? undefined : this.mute(now)
     if (body.kind === 'copy')
       return isStarting ? undefined : this.sendCopy(head.sender, body.after, now)
     if (this.phase !== 'voting') return
@@ -372,11 +383,11 @@ export class Voter {
     this.seats = seats
     if (seats.resets > status.resets) this.beginEmpty(seats.resets, now)
     const sits = seats.voters.includes(this.self)
-    // Without a seat, this node keeps its registers until the new voters have copied them. If it was muted, nobody copies from
-    // it, and it begins anew in its next committee.
     const isCopied = seats.before.includes(this.self)
-    if (this.muted && status.since !== seats.since ? !isCopied : !sits && seats.before.length === 0)
-      this.dropAll()
+    if (this.muted && this.mayUnmute(seats)) this.unmute()
+    else if (this.muted) this.probe.start(seats, now)
+    // An acceptor that leaves keeps its registers until the new configuration has them.
+    else if (!sits && seats.before.length === 0) this.dropAll()
     if (isSameCommittee) {
       // A majority of the new voters has copied: from now on it is enough to copy from one of them.
       if (this.phase === 'copying') this.beginCopying(seats, now)
@@ -443,8 +454,8 @@ export class Voter {
     this.dropAll()
     this.restsUntil = now + TTL_MAX
     // An acceptor that survives the recovery knows how far the earlier ballots went.
-    const known = Math.max(this.status.ceiling, this.registers.highest)
-    const ceiling = Math.max(known, resets * RESET, this.ballotsBefore(now))
+    const used = Math.max(this.status.ceiling, this.registers.highest)
+    const ceiling = Math.max(used, resets * RESET, this.ballotsBefore(now))
     this.registers = new Registers(ceiling)
     this.status = { ...this.status, resets, votes: false, ceiling }
   }
@@ -457,10 +468,6 @@ export class Voter {
     this.registers = new Registers(this.registers.highest)
     this.queues.forgetHolders()
     this.forgive()
-    if (!this.muted) return
-    // What the old disk lacks counts no more.
-    this.status = { ...this.status, muted: false }
-    this.write([])
   }
 
   /** A session that one committee refused is not refused by the next. */
@@ -498,7 +505,7 @@ export class Voter {
       if (host !== this.self) this.sources.set(host, { after: '', votes: true, done: false, askAt })
     this.copyAt = askAt
     // The only voter has told the ring that it has copied, and its disk does not know of that.
-    if (this.sources.size === 0 && this.status.since < since) this.mute()
+    if (this.sources.size === 0 && this.status.since < since) this.mute(now)
   }
 
   private endCopying(): void {
@@ -794,16 +801,41 @@ export class Voter {
     return this.queues.hosts(name, now - 2 * ttl)
   }
 
-  // ---- The disk ----
+  // ---- A stale disk ----
 
   /** Others remember more writes than this disk has, so the disk is an old copy and lacks promises. */
-  private mute(): void {
+  private mute(now: Millis): void {
+    const seats = known(this.seats, 'the configuration of an acceptor')
     this.turns.clear()
-    const { since = 0 } = this.seats ?? {}
-    this.status = { ...this.status, since, votes: true, muted: true }
+    this.status = { ...this.status, since: seats.since, votes: true, muted: true }
     this.write([])
+    this.probe.start(seats, now)
     this.outbox.event({ kind: 'lock.muted' })
   }
+
+  /** Handles the reply of an agent that is in the same configuration as this one. */
+  handleProbeReply(from: HostId): void {
+    this.probe.handleReply(from)
+    if (this.muted && this.seats !== undefined && this.mayUnmute(this.seats)) this.unmute()
+  }
+
+  /** Whether nothing that the stale disk has lost matters in this configuration or a later one. */
+  private mayUnmute(seats: LockVoters): boolean {
+    const { since, began, voters, before } = seats
+    if (before.includes(this.self)) return false
+    // The only acceptor after a recovery has nobody to ask. It waits until all leases have expired.
+    const isAlone = began === since && voters.every((host) => host === this.self)
+    return (isAlone && since > this.status.since) || this.probe.isUntouched(seats)
+  }
+
+  private unmute(): void {
+    this.dropAll()
+    this.probe.reset()
+    this.status = { ...this.status, muted: false }
+    this.write([])
+  }
+
+  // ---- The disk ----
 
   /** Has the next write put the ceiling above this ballot. */
   private raiseCeiling(ballot: number): void {

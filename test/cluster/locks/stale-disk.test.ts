@@ -24,6 +24,8 @@ function reconfigure(stage: Stage, voters: readonly string[], learners = ALL): v
   if (world.until(isFinished, 2 * AFTER_STARTUP_MS, 10) !== undefined) publish()
 }
 
+const standingOf = (stage: Stage, name: string) => stage.host(name).node?.locks.standing
+
 test.each([
   { role: 'leaves the configuration', voters: ['n3', 'n4', 'n5'] },
   { role: 'stays in the configuration', voters: ['n1', 'n3', 'n4'] },
@@ -52,4 +54,41 @@ test.each([
   expect(stage.told('lock.granted', waiting)).toEqual([])
   const detectedBy = world.told.filter(({ event }) => event.kind === 'lock.muted')
   expect(detectedBy.map(({ by }) => by)).toEqual(['n1'])
+})
+
+test('an acceptor with a stale disk does not vote in a configuration that it has forgotten', () => {
+  const stage = new Stage(7, 3)
+  const { world } = stage
+  // n5 remembers later writes of n1 than the backup has, and stays in the first configuration.
+  const backup = stage.backUp('n1')
+  stage.granted(stage.ask('n5', 'other'))
+  stage.partition(allBut('n5'))
+  reconfigure(stage, ['n1', 'n2', 'n4'], allBut('n5'))
+  stage.partition(allBut('n4', 'n5'))
+  const held = stage.ask(HOLDER, 'doc')
+  stage.granted(held)
+
+  // n1 restarts in the first configuration, where n5 exposes its disk.
+  const others = ['n2', 'n4', HOLDER]
+  stage.partition(['n1', 'n5'], others)
+  stage.restart('n1', backup)
+  world.until(() => standingOf(stage, 'n1')?.muted === true, AFTER_STARTUP_MS)
+  expect(standingOf(stage, 'n1')).toEqual({ votes: false, muted: true })
+
+  // It learns the second configuration again, and could fetch the state from n4, without the grant.
+  stage.partition(['n1', 'n4', WAITER], others)
+  world.deliverRecord(stage.host('n1'), 2)
+  const waiting = stage.ask(WAITER, 'doc')
+  world.run(3 * AFTER_STARTUP_MS)
+  expect([stage.holds(held), stage.holds(waiting)]).toEqual([true, false])
+  expect(standingOf(stage, 'n1')).toEqual({ votes: false, muted: true })
+
+  // A configuration that certainly began after the restart is safe.
+  stage.heal()
+  world.run(1000)
+  reconfigure(stage, ['n2', 'n3', 'n4'])
+  reconfigure(stage, ['n1', 'n2', 'n3'])
+  world.run(1000)
+  expect(standingOf(stage, 'n1')).toEqual({ votes: true, muted: false })
+  expect([stage.holds(held), stage.holds(waiting)]).toEqual([true, false])
 })

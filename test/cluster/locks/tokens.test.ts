@@ -5,6 +5,7 @@ import { restoreLocks, statusWrite } from '../../../src/cluster/locks/voter.js'
 import { Stage } from './stage.js'
 
 const GRACE_PERIOD_MS = 60_000
+const BALLOTS_PER_MS = 128
 const CLIENT = 'n7'
 /** What one restart added to the ballots in version 0.1.0: 8.2 s of the wall clock. */
 const OLD_STRIDE = 2 ** 20
@@ -42,26 +43,28 @@ test.each([
     const [since, previous] = [world.now, token]
     for (const name of voters) stage.restart(name)
     token = acquireAndRelease(stage, CLIENT)
-    // No round gains on the clock, at 128 ballots per millisecond, so no number of rounds does.
-    expect(token - previous).toBeLessThan((world.now - since) * 128)
+    // No round gains on the clock, so no number of rounds does.
+    expect(token - previous).toBeLessThan((world.now - since) * BALLOTS_PER_MS)
   }
   for (const name of voters) world.crash(stage.host(name))
   expect(tokenAfterRecovery(stage, 'n6')).toBeGreaterThan(token)
 })
 
 test.each([
-  { strides: 14, voter: 'n6', survivor: 'no earlier voter survives' },
+  { strides: 7, voter: 'n6', survivor: 'no earlier voter survives' },
   { strides: 10_000, voter: 'n1', survivor: 'the voter survives' },
 ])('tokens rise if 0.1.0 stored a ceiling $strides restarts ahead and $survivor', (each) => {
   const stage = new Stage(7, 1, { ttl: 2000 })
   recover(stage, ['n1'])
-  const first = acquireAndRelease(stage, CLIENT)
+  acquireAndRelease(stage, CLIENT)
   const backup = stage.backUp('n1')
   const restored = restoreLocks(backup.disk)
   const { status } = known(typeof restored === 'string' ? null : restored, 'a readable disk')
-  const ahead = statusWrite({ ...status, ceiling: first + each.strides * OLD_STRIDE })
+  const clock = Math.floor(stage.world.wallTime - Date.UTC(2020, 0)) * BALLOTS_PER_MS
+  const ceiling = clock + each.strides * OLD_STRIDE
+  const ahead = statusWrite({ ...status, ceiling })
   stage.restart('n1', { ...backup, disk: new Map([...backup.disk, ahead]) })
   const token = acquireAndRelease(stage, CLIENT)
-  expect(token).toBeGreaterThan(first + each.strides * OLD_STRIDE)
+  expect(token).toBeGreaterThan(ceiling)
   expect(tokenAfterRecovery(stage, each.voter)).toBeGreaterThan(token)
 })
