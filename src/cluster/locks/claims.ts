@@ -17,7 +17,7 @@
  * If the session runs out, all locks are lost. Callers of one agent who want the same lock stand in
  * line, and the agent runs one ballot a name at a time, on behalf of the first of them.
  */
-import { known } from '../../base/assert.js'
+import { assert, known } from '../../base/assert.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -26,7 +26,7 @@ import { majority, type LockVoters } from '../record/record.js'
 import type { LockClaim, Obstacle } from './lock-event.js'
 import type { LockAnswer, BodyOf, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
-import { isSame, nameProblem, type LockValue, type SessionId } from './lock.js'
+import { isQuorum, isSame, nameProblem, type LockValue, type SessionId } from './lock.js'
 import { backOff, DRIFT, ENDING, PARTING, sessionTtl, type Clock } from './times.js'
 
 type State = Extract<LockAnswer, { readonly kind: 'state' }>
@@ -417,7 +417,8 @@ export class Claims {
   private answered(from: HostId, answer: LockAnswer, now: Millis): void {
     this.top = Math.max(this.top, answer.kind === 'accepted' ? answer.ballot + 1 : answer.top)
     const attempt = this.attempts.get(answer.name)
-    if (attempt?.ballot !== answer.ballot) return
+    // Ballot 0 marks an attempt that is between two ballots.
+    if (attempt?.ballot !== answer.ballot || answer.ballot === 0) return
     const { phase, states, accepted, outranked } = attempt
     if (answer.kind === 'state' && phase === 'prepare') {
       states.set(from, answer)
@@ -508,6 +509,8 @@ export class Claims {
 
   private propose(attempt: Attempt, value: LockValue, now: Millis): void {
     const { name, ballot, accepted, outranked } = attempt
+    assert(attempt.phase === 'prepare' && ballot > 0, 'a ballot proposes one value, after phase 1')
+    assert(value.holder === null || this.lease.isValid(now), 'a grant needs a valid lease')
     accepted.clear()
     outranked.clear()
     attempt.phase = 'accept'
@@ -521,6 +524,7 @@ export class Claims {
   /** A majority has accepted. */
   private decided(attempt: Attempt, wanted: boolean, now: Millis): void {
     const { name, ballot, returns, proposed } = attempt
+    assert(isQuorum(attempt.accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     if (returns !== null) {
       if (!wanted) this.remember(name, ballot + 1)
       // The voters have told other waiting agents, which go first: this agent's next caller waits a little.
@@ -528,6 +532,10 @@ export class Claims {
     }
     // A grant to a session that has run out is void: the caller never hears of it.
     if (!this.lease.isValid(now) || proposed === null) return pause(attempt)
+    assert(proposed.token === ballot, 'the fencing token is the ballot that chose the grant')
+    const isCurrent = proposed.holder !== null && isSame(proposed.holder.session, this.lease.id)
+    assert(isCurrent, 'a lock is granted under the current lease')
+    assert(!this.held.has(name), 'an agent is not granted a lock that it holds')
     if (attempt.rival !== null) this.holders.leave(attempt.rival.holder.session, name)
     this.attempts.delete(name)
     this.held.set(name, proposed)

@@ -217,7 +217,7 @@ export class Locks {
     if (!isOfVoter || body.kind === 'copied') this.voter.hear(message, via, now)
     else if (body.kind === 'newer') this.voter.handleProbeReply(head.sender)
     else if (body.kind === 'listed' || body.kind === 'looked') this.queries.hear(head.sender, body)
-    else {
+    else if (seats.voters.includes(head.sender)) {
       this.claims.hear(head.sender, body, now)
       this.texts.hear(head.sender, body, now)
     }

@@ -17,7 +17,7 @@
  * - A change may have been made although the answers to it were lost. So each change has a number, and
  *   the text lists the last change of every agent: an agent that finds its own there is done.
  */
-import { known } from '../../base/assert.js'
+import { assert, known } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -26,7 +26,7 @@ import type { TextCommand } from './lock-event.js'
 import type { LockAnswer, LockAsk, BodyOf, LockBody } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
 import { backOff } from './times.js'
-import { FIRST_LOCK_NAME, CHANGES_MAX, FREE, isSame } from './lock.js'
+import { FIRST_LOCK_NAME, CHANGES_MAX, FREE, isQuorum, isSame } from './lock.js'
 import type { RegisterChange, LockValue } from './lock.js'
 
 type AnswerOf<Kind extends LockAnswer['kind']> = Extract<LockAnswer, { readonly kind: Kind }>
@@ -410,7 +410,8 @@ export class Texts {
       if (answer.kind === 'state') this.leave(answer.name, [from])
       return
     }
-    if (writing.ballot !== answer.ballot) return
+    // Ballot 0 marks a write that is between two ballots.
+    if (writing.ballot !== answer.ballot || answer.ballot === 0) return
     const { phase, states, accepted, outranked } = writing
     if (answer.kind === 'outranked') outranked.add(from)
     if (phase === 'prepare') {
@@ -455,6 +456,8 @@ export class Texts {
   /** Phase 2: this agent knows the value and has the promise, so it proposes the change. */
   private decide(writing: Writing, { at, value }: Accepted, now: Millis): void {
     const { query, name, ballot, after, text, change } = writing
+    assert(writing.phase !== 'accept' && ballot > 0, 'a ballot proposes one value, after phase 1')
+    assert(this.writings.get(name)?.[0] === writing, 'one write per register is in flight')
     this.readings.delete(query)
     const fate = fateOf(writing, at, value)
     if (fate === 'forgotten') return this.abandon(writing, now)
@@ -486,6 +489,7 @@ export class Texts {
 
   private decided(writing: Writing, now: Millis): void {
     const { query, name, ballot, made, proposed, accepted } = writing
+    assert(isQuorum(accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     const { token, kept } = proposed
     // Where others wait to change the text, it is their turn now.
     if (![...accepted.values()].some(({ wanted }) => wanted))

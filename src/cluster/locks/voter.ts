@@ -14,7 +14,7 @@
  * The file follows the life of a voter: how it takes a seat, what it answers, when it ends a session,
  * how it writes. The registers, sessions and queues that it keeps in memory stand at the end.
  */
-import { known } from '../../base/assert.js'
+import { assert, known } from '../../base/assert.js'
 import { flag, parse, struct, varint, type Infer } from '../../base/codec.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
@@ -478,14 +478,17 @@ export class Voter {
 
   /** The voter has all registers, and writes that. It votes once the disk has it. */
   private settle(): void {
+    const { since, voters } = known(this.seats, 'the configuration of an acceptor')
+    assert(voters.includes(this.self), 'only an acceptor prepares to vote')
     this.phase = 'storing'
-    this.status = { ...this.status, since: this.seats?.since ?? 0, votes: true }
+    this.status = { ...this.status, since, votes: true }
     this.raiseCeiling(this.registers.highest)
     this.write([])
   }
 
   /** Begins to vote. The last renewal of a session is not copied, so each counts as heard now. */
   private vote(now: Millis): void {
+    assert(this.status.votes, 'an acceptor votes only with the complete state')
     this.phase = 'voting'
     this.restsUntil = 0
     this.endCopying()
@@ -528,6 +531,7 @@ export class Voter {
 
   /** Answers with the next registers behind the name `after`. */
   private sendCopy(to: HostId, after: string, now: Millis): void {
+    assert(!this.muted, 'the state of a stale disk is never transferred')
     const { registers } = this
     const votes = this.phase === 'voting'
     if (now < this.restsUntil || (!votes && this.seats?.before.includes(this.self) !== true)) return
@@ -591,6 +595,8 @@ export class Voter {
   // ---- Registers: promise, accept, wait ----
 
   private answer(to: Asker, asks: readonly LockAsk[], now: Millis): void {
+    assert(this.votes, 'only a voting acceptor promises or accepts')
+    assert(now >= this.quietUntil, 'no promise or acceptance in the startup grace period')
     const replies: Replies = { atOnce: [], onceStored: [], writes: [] }
     for (const ask of asks) {
       if (ask.kind === 'prepare') this.prepare(to, ask, replies, now)
@@ -865,6 +871,7 @@ export class Voter {
   private write(writes: readonly Write[], then?: Then): void {
     this.status = { ...this.status, writes: this.status.writes + 1 }
     const { status } = this
+    assert(status.ceiling >= this.stored.ceiling, 'the ballot ceiling on disk never falls')
     for (const [key] of writes) this.erasures.delete(key)
     const all = [...writes, ...this.takeErasures(), statusWrite(status)]
     const since = this.seats?.since ?? 0
@@ -898,6 +905,8 @@ export class Voter {
     }
     if (this.phase === 'storing' && status.votes && status.since === since) this.vote(now)
     if (then?.kind === 'answer') {
+      const isDurable = then.answers.every(({ ballot }) => ballot < this.stored.ceiling)
+      assert(isDurable, 'a promise is sent only if it survives a restart')
       // The agent that made a change is answered before the readers that wait for it.
       this.outbox.answer(then.to, then.answers)
       this.textsStored(then.answers, then.to.host)
@@ -950,6 +959,7 @@ export class Registers {
   }
 
   promise(name: string, ballot: number, to: Asker): void {
+    assert(ballot >= this.promisedBallot(name), 'a promise never falls')
     this.highest = Math.max(this.highest, ballot)
     const found = this.find(name)
     if (found === undefined)
@@ -960,6 +970,7 @@ export class Registers {
 
   /** Accepts a value, and promises its proposer the next ballot: it can then give the lock back in one round. */
   accept(name: string, ballot: number, value: LockValue): void {
+    assert(ballot >= this.promisedBallot(name), 'no value is accepted below a promise')
     this.highest = Math.max(this.highest, ballot + 1)
     this.keep(name, { promised: ballot + 1, at: ballot, value })
   }
@@ -1002,6 +1013,10 @@ export class Registers {
       if (first.length > most) first.pop()
     }
     return first
+  }
+
+  private promisedBallot(name: string): number {
+    return Math.max(this.base, this.find(name)?.promised ?? this.floor)
   }
 
   private find(name: string): Register | undefined {
