@@ -381,11 +381,12 @@ export class Voter {
     const isSameCommittee = former?.since === seats.since
     if (isSameCommittee && former.before.length === seats.before.length) return
     this.seats = seats
+    // Unmuting writes the status, which must not name a recovery before its grace period is over.
+    if (this.muted && this.mayUnmute(seats)) this.unmute()
     if (seats.resets > status.resets) this.beginEmpty(seats.resets, now)
     const sits = seats.voters.includes(this.self)
     const isCopied = seats.before.includes(this.self)
-    if (this.muted && this.mayUnmute(seats)) this.unmute()
-    else if (this.muted) this.probe.start(seats, now)
+    if (this.muted) this.probe.start(seats, now)
     // An acceptor that leaves keeps its registers until the new configuration has them.
     else if (!sits && seats.before.length === 0) this.dropAll()
     if (isSameCommittee) {
