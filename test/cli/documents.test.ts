@@ -25,7 +25,14 @@ const PAGES = [
   ),
   ...['README.md', 'SECURITY.md', 'examples/README.md', 'bench/README.md'],
   ...['examples/postgresql/README.md', 'examples/rooms/README.md'],
+  ...['src/README.md', 'simulations/swarm/README.md', 'simulations/data/README.md'],
+  ...['test/swarm/README.md', 'test/judge/README.md', 'test/security-claims.md'],
 ]
+
+const context = new FakeWorld()
+const program = buildProgram(context)
+addSimulations(program, context)
+
 /** The ids that a page gives its headings, as GitHub makes them. */
 const anchorsOf = (text: string): readonly string[] =>
   [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
@@ -72,7 +79,6 @@ test('every name that is answered stands in docs/coming-from.md, with the same w
 })
 
 test('every command of docs/coming-from.md is a command here, or is answered with what the page says', async () => {
-  const program = buildProgram(new FakeWorld())
   const [commands = ''] = read('docs/coming-from.md').split('## Libraries')
   const rows = commands.matchAll(/^\| (`.+?) \| (.+) \|$/gm)
   for (const [, there = '', here = ''] of rows)
@@ -128,7 +134,7 @@ describe('src/README.md', () => {
 function strangeIn(page: string): readonly string[] {
   let folder = ''
   return page.split('\n').flatMap((line) => {
-    const names = [...line.matchAll(/[\w/-]+\.ts\b/g)].map(([name]) => {
+    const names = [...line.matchAll(/[\w/-]+(?:\.test)?\.ts\b/g)].map(([name]) => {
       if (name.includes('/')) folder = dirname(name)
       return name.includes('/') ? name : `${folder}/${name}`
     })
@@ -151,9 +157,6 @@ function textOf(name: string): string {
 
 /** Prose such as "murmur is ..." names no command; what does, must be right. */
 function complaint(words: readonly string[]): string {
-  const context = new FakeWorld()
-  const program = buildProgram(context)
-  addSimulations(program, context)
   let command: Command = program
   // What these run is no command of ours.
   const runs = words[0] === 'lock' || words[0] === 'on'
