@@ -21,6 +21,8 @@ const config = {
     'test/judge/{run.ts,share.mjs}',
     'test/**/*.soak.ts',
     'book/workshop/{lesson,record,references}.ts',
+    'test/released/{exports,record}-*.ts',
+    'book/workshop/{lesson,record}.ts',
     'book/course/{mine,given/host}.ts',
     'book/course/given/watch.mjs',
     'book/course/{chapters,earlier,skeleton,solution,start}/*.ts',

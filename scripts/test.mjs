@@ -30,7 +30,7 @@ import { root, tool } from './run.mjs'
  */
 
 /** What starts processes, opens sockets or waits for a disk. */
-const REAL = /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages)[.]test)/
+const REAL = /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
 
 /**
  * What runs in CI, in the soak and when it is asked for by name: PostgreSQL under three agents, and the book in a

@@ -12,7 +12,12 @@ import { statSync } from 'node:fs'
 const LONG = [
   ...['test/book.', 'test/cli/cluster.', 'test/cli/rows.', 'test/agent/advice.'],
   ...['test/agent/api/dashboard.', 'test/agent/consul/postgresql.', 'test/pages.'],
-  ...['test/examples/engines.', 'test/cli/three-agents.', 'test/cli/package.'],
+  ...[
+    'test/examples/engines.',
+    'test/cli/three-agents.',
+    'test/cli/package.',
+    'test/released/data.',
+  ],
   ...['test/course.', 'test/swarm/', 'test/library.', 'test/world/'],
 ]
 

@@ -33,11 +33,18 @@ export interface Format {
   readonly name: string
   /** Draws a value and a place in it, and makes that larger. */
   readonly property: fc.IProperty<[unknown, number]>
+  /** Draws a value and encodes it. The result is empty if the encoder rejects the value. */
+  readonly encoded: fc.Arbitrary<Uint8Array | null | undefined>
+  readonly decode: (bytes: Uint8Array) => unknown
+  /** Decodes and encodes again. Only meaningful if the decoder returns what the encoder takes. */
+  readonly reencode: (bytes: Uint8Array) => Uint8Array | null | undefined
 }
 
 function format<T extends object>(name: string, values: fc.Arbitrary<T>, pair: Pair<T>): Format {
   const property = fc.property(values, fc.nat(), (value, which) => judgeGrowth(pair, value, which))
-  return { name, property }
+  const encoded = values.map((value) => pair.write(value))
+  const reencode = (bytes: Uint8Array) => pair.write(pair.read(bytes) as T)
+  return { name, property, encoded, decode: pair.read, reencode }
 }
 
 const count = fc.nat(1_000_000)

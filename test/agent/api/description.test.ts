@@ -115,9 +115,15 @@ function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
   })
 }
 
-test('has all that the released one has', async () => {
-  const text = await readFile('test/released/openapi-62f1bdf.json', 'utf8')
-  expect(missing(JSON.parse(text), served)).toEqual([])
+test.each(['62f1bdf', '1ad6ef40', 'c9db32be'])(
+  'the API has every route, parameter and field of %s',
+  async (build) => {
+    const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
+    expect(missing(JSON.parse(text), served)).toEqual([])
+  },
+)
+
+test('the comparison with a released API reports a missing route', () => {
   expect(missing({ paths: { '/v1/old': { get: { operationId: 'old' } } } }, served)).toHaveLength(1)
 })
 

@@ -1,0 +1,37 @@
+/** Every command and flag of a released build still exists. */
+import { expect, test } from '@jest/globals'
+import type { Command } from 'commander'
+import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { buildProgram } from '../../src/cli/program.js'
+import { FakeWorld } from '../cli/fake-world.js'
+import { readFixture, RELEASED_BUILDS } from './fixtures.js'
+
+const context = new FakeWorld()
+const program = buildProgram(context)
+addSimulations(program, context)
+
+/** Whether the command accepts the words, which are subcommands followed by at most one flag. */
+function accepts(command: Command, [word, ...rest]: readonly string[]): boolean {
+  if (word === undefined) return true
+  if (word.startsWith('-')) {
+    const options = [...command.options, ...command.createHelp().visibleOptions(command)]
+    return options.some(({ short, long }) => short === word || long === word)
+  }
+  const subcommand = command.commands.find((each) =>
+    [each.name(), ...each.aliases()].includes(word),
+  )
+  return subcommand !== undefined && accepts(subcommand, rest)
+}
+
+test.each(RELEASED_BUILDS)('the CLI has every command and flag of %s', (build) => {
+  const lines = readFixture(`surface-${build}.txt`).trim().split('\n')
+  const missing = lines.filter((line) => line !== '(root)' && !accepts(program, line.split(' ')))
+  expect(missing).toEqual([])
+})
+
+test.each(['no-such-command', 'status --no-such-flag', 'kv no-such-command --json'])(
+  'the check of released commands rejects "%s"',
+  (line) => {
+    expect(accepts(program, line.split(' '))).toBe(false)
+  },
+)

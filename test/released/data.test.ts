@@ -1,0 +1,103 @@
+/** A cluster that a released build stored starts under this build, with everything that it held. */
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Client } from '../../src/client/client.js'
+import { FEATURES } from '../../src/cluster/record/features.js'
+import { buildCommand, LiveCluster } from '../cli/live-cluster.js'
+import { until } from '../until.js'
+import { RELEASED_BUILDS } from './fixtures.js'
+
+const MEMBERS = ['n1', 'n3', 'n4']
+const CONSUL_ADDRESS = '127.0.0.1:23050'
+const DELETED_KEYS = ['key-1', 'key-2', 'key-3', 'key-4', 'key-5']
+
+beforeAll(buildCommand)
+
+describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 })))(
+  'the data directories of $build',
+  ({ build, level }) => {
+    const cluster = new LiveCluster()
+    let client: Client
+
+    beforeAll(async () => {
+      execFileSync('tar', ['xzf', `test/released/data-${build}.tgz`, '-C', cluster.folder])
+      expect(await cluster.murmur('local', 'restart', 'n3', 'n4')).toMatchObject({ code: 0 })
+      // The stored flags put the Consul API on a random port. The test needs a known one for n1.
+      const layout = join(cluster.dir, 'cluster.json')
+      writeFileSync(layout, readFileSync(layout, 'utf8').replace('127.0.0.1:0', CONSUL_ADDRESS))
+      expect(await cluster.murmur('local', 'restart', 'n1')).toMatchObject({ code: 0 })
+      client = new Client({ agents: cluster.url('n1') })
+      await until(async () => {
+        const statuses = await Promise.all(MEMBERS.map((name) => cluster.status(name)))
+        return statuses.every(({ settled, nodes }) => {
+          return settled && nodes.filter(({ liveness }) => liveness === 'up').length === 3
+        })
+      })
+    })
+
+    afterAll(() => cluster.close())
+
+    async function readValue(key: string): Promise<string | undefined> {
+      const { value } = await client.get('shop', key)
+      return value ?? undefined
+    }
+
+    test('keep their members, bans, keyspace, settings and feature level', async () => {
+      expect(await client.cluster()).toMatchObject({
+        features: level,
+        members: 3,
+        banned: [{ name: 'n2' }],
+        keyspaces: [{ name: 'shop' }],
+      })
+      const { settings } = await client.config()
+      expect(settings).toContainEqual(
+        expect.objectContaining({ name: 'autoReplaceAfter', value: 7200 }),
+      )
+    })
+
+    test('keep every row, and no deleted row returns', async () => {
+      const lines = readFileSync(join(cluster.folder, 'rows.csv'), 'utf8').trim().split('\n')
+      const rows = lines.map((line) => line.split(',') as [key: string, value: string])
+      expect(rows).toHaveLength(300)
+      const values = await Promise.all(rows.map(([key]) => readValue(key)))
+      expect(values).toEqual(
+        rows.map(([key, value]) => (DELETED_KEYS.includes(key) ? undefined : value)),
+      )
+      expect(await readValue('special')).toBeDefined()
+    })
+
+    if (level >= 2)
+      test('keep the fenced row and the custom setting, and fencing tokens still rise', async () => {
+        expect(await readValue('fenced')).toBeDefined()
+        const { settings } = await client.config()
+        expect(settings).toContainEqual(expect.objectContaining({ name: 'app.schema', value: '7' }))
+        const lock = await client.lock('nightly')
+        await lock.release()
+        expect(lock.token).toBeGreaterThan(1)
+      })
+
+    if (level >= 3)
+      test('keep the Consul keys of Patroni', async () => {
+        const response = await fetch(`http://${CONSUL_ADDRESS}/v1/kv/service/shop/?recurse=1`)
+        expect(await response.json()).toMatchObject([
+          { Key: 'service/shop/config' },
+          { Key: 'service/shop/initialize' },
+        ])
+      })
+
+    if (level >= 4)
+      test('keep the registered service', async () => {
+        expect(await client.services()).toMatchObject([{ name: 'web' }])
+      })
+
+    test('upgrade to the current feature level and keep their rows', async () => {
+      const readValues = () => Promise.all(['key-5', 'key-6', 'special'].map(readValue))
+      const before = await readValues()
+      expect(await cluster.ask('config', 'upgrade')).toMatchObject({ code: 0 })
+      await until(async () => (await client.cluster()).features === FEATURES)
+      expect(await readValues()).toEqual(before)
+    })
+  },
+)

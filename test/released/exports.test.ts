@@ -1,0 +1,17 @@
+/** Every exported value of a released build is still exported. The type check covers the types. */
+import { expect, test } from '@jest/globals'
+import * as level3 from './exports-1ad6ef40.js'
+import * as level2 from './exports-62f1bdf.js'
+import * as level4 from './exports-c9db32be.js'
+import * as level1 from './exports-da68b56.js'
+
+test.each<[build: string, exports: object]>([
+  ['da68b56', level1],
+  ['62f1bdf', level2],
+  ['1ad6ef40', level3],
+  ['c9db32be', level4],
+])('the package defines every value that %s exported', (_, exports) => {
+  const entries = Object.entries(exports)
+  expect(entries.length).toBeGreaterThan(40)
+  expect(entries.filter(([, value]) => value === undefined)).toEqual([])
+})

@@ -1,0 +1,59 @@
+/** The released builds, and the layout of the fixtures that were recorded from them. */
+import { readFileSync } from 'node:fs'
+import { gunzipSync } from 'node:zlib'
+import type { Newcomer } from '../../src/cluster/intent.js'
+
+export const RELEASED_BUILDS = ['da68b56', '62f1bdf', '1ad6ef40', 'c9db32be'] as const
+
+export function readFixture(name: string): string {
+  const bytes = readFileSync(`test/released/${name}`)
+  return (name.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString()
+}
+
+/** Reads a fixture that has one JSON value per line. */
+export function readJsonLines<T>(name: string): T[] {
+  const lines = readFixture(name).trim().split('\n')
+  return lines.map((line) => JSON.parse(line) as T)
+}
+
+export interface MessageSample {
+  /** The name of the format in `test/decoders/pairs.ts`. */
+  readonly format: string
+  readonly hex: string
+  /** What the released build decoded, as `toPlainJson` returns it. */
+  readonly decoded: object
+  /** Whether the released build encoded the decoded value to the same bytes. */
+  readonly roundTrips: boolean
+}
+
+/** One call of the planner, or a recovery. Its parent is the last record of the history. */
+export type PlannerStep = ({ readonly inputs: string } | { readonly survivors: string[] }) & {
+  /** The digest of the resulting record, or null if there is none. */
+  readonly digest: string | null
+}
+
+export interface PlannerHistory {
+  readonly level: number
+  readonly seed: number
+  readonly founders: readonly Newcomer[]
+  readonly firstDigest: string
+  readonly steps: readonly PlannerStep[]
+}
+
+export function toHex(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex')
+}
+
+export function fromHex(hex: string): Uint8Array {
+  return new Uint8Array(Buffer.from(hex, 'hex'))
+}
+
+/** Converts a decoded value to JSON, with byte arrays in hexadecimal and maps as lists. */
+export function toPlainJson(value: unknown): unknown {
+  if (value instanceof Uint8Array) return toHex(value)
+  if (value instanceof Map || value instanceof Set) return toPlainJson([...value])
+  if (Array.isArray(value)) return value.map(toPlainJson)
+  if (typeof value !== 'object' || value === null) return value ?? null
+  const entries = Object.entries(value).filter(([, field]) => field !== undefined)
+  return Object.fromEntries(entries.map(([name, field]) => [name, toPlainJson(field)]))
+}

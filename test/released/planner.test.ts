@@ -1,0 +1,39 @@
+/**
+ * Voters recompute each proposed ring record and compare digests. If this build planned other bytes
+ * than a released one at a released feature level, ring changes would stall in a rolling upgrade.
+ */
+import { expect, test } from '@jest/globals'
+import { known } from '../../src/base/assert.js'
+import { parse } from '../../src/base/codec.js'
+import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { firstRecord } from '../../src/cluster/plan/first.js'
+import { Inputs, plan } from '../../src/cluster/plan/plan.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { fromHex, readJsonLines, type PlannerHistory, type PlannerStep } from './fixtures.js'
+
+function replayStep(parent: EncodedRecord, step: PlannerStep): EncodedRecord | undefined {
+  if ('survivors' in step) {
+    const recovery = recoverRing(parent, step.survivors)
+    return recovery.kind === 'recovered' ? recovery.sealed : undefined
+  }
+  const planned = plan(parent, known(parse(Inputs, fromHex(step.inputs)), 'planner inputs'))
+  return planned.kind === 'next' ? encodeRecord(planned.record) : undefined
+}
+
+test.each(readJsonLines<PlannerHistory>('planner-c9db32be.jsonl.gz'))(
+  'the planner produces the records of c9db32be at feature level $level (history $seed)',
+  ({ founders, firstDigest, steps }) => {
+    let current = firstRecord(founders, 0)
+    expect(current.digest).toBe(firstDigest)
+    for (const [index, step] of steps.entries()) {
+      const next = replayStep(current, step)
+      // The index and the reasons are included only to make a failure readable.
+      const context = { index, why: next?.record.why }
+      expect({ ...context, digest: next?.digest ?? null }).toEqual({
+        ...context,
+        digest: step.digest,
+      })
+      current = next ?? current
+    }
+  },
+)

@@ -1,0 +1,175 @@
+/** Prints random histories of this checkout's planner at each feature level. See README.md. */
+import { encoded } from '../../src/base/codec.js'
+import { Random } from '../../src/base/random.js'
+import { recoverRing } from '../../src/cluster/changes/recovery.js'
+import { intentOf, type Intent, type Newcomer, type RingChange } from '../../src/cluster/intent.js'
+import { firstRecord } from '../../src/cluster/plan/first.js'
+import { Inputs, plan } from '../../src/cluster/plan/plan.js'
+import { FEATURES } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import type { RingRecord } from '../../src/cluster/record/record.js'
+import { network, simple } from '../../src/ring/replication.js'
+import { allAcks, idOf, newcomer } from '../cluster/fixture.js'
+import { toHex, type PlannerHistory, type PlannerStep } from './fixtures.js'
+
+const HISTORIES_PER_LEVEL = 10
+const STEPS_PER_HISTORY = 70
+const MAX_INPUT_BYTES = 65_536
+const SETTINGS = [
+  ['autoReplace', 'true'],
+  ['autoReplace', 'perhaps'],
+  ['autoReplaceAfter', '7200'],
+  ['autoReplaceAfter', ''],
+  ['autoReplaceAfter', '-1'],
+  ['noSuchSetting', '1'],
+  ['app.schema', '7'],
+  ['app.schema', ''],
+  ['app.long', '😀'.repeat(150)],
+  ['app.long', `x${'😀'.repeat(150)}`],
+] as const
+
+/** The first requests of some histories, by seed. They reach rules that random requests rarely do. */
+const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
+  1: [
+    { kind: 'create', name: 'shop', replication: network({ dc1: 3, dc2: 3 }) },
+    { kind: 'alter', name: 'shop', replication: simple(6) },
+  ],
+  3: [
+    { kind: 'create', name: 'shop', replication: network({ dc2: 1 }) },
+    { kind: 'alter', name: 'shop', replication: network({ dc1: 0 }) },
+  ],
+  5: [
+    { kind: 'remove', hostIds: [idOf('n2')], loseData: false },
+    { kind: 'create', name: 'shop', replication: simple(1) },
+  ],
+  7: [
+    { kind: 'join', who: newcomer('n99', 4, FEATURES) },
+    { kind: 'remove', hostIds: [idOf('n99')], loseData: false },
+  ],
+}
+
+/** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
+class HistoryRecorder {
+  private readonly random: Random
+  private readonly level: number
+  private readonly seed: number
+  private nodeCount = 0
+  private pending: Intent[] = []
+  private readonly opening: RingChange[]
+
+  constructor(level: number, seed: number) {
+    this.random = Random.from(seed).fork(`level ${level}`)
+    this.level = level
+    this.seed = seed
+    this.opening = [...(OPENINGS[seed] ?? [])]
+  }
+
+  record(): PlannerHistory {
+    const founders =
+      this.opening.length > 0
+        ? ['dc1', 'dc2', 'dc1', 'dc2', 'dc1', 'dc2'].map((dc) =>
+            newcomer(`n${++this.nodeCount}@${dc}/a`, 4, this.level),
+          )
+        : Array.from({ length: this.pick([1, 3, 4, 6, 9]) }, () => this.drawNode())
+    const first = firstRecord(founders, 0)
+    let current = first
+    const steps: PlannerStep[] = []
+    while (steps.length < STEPS_PER_HISTORY) {
+      const [step, next] = this.chance(0.02) ? this.recover(current) : this.planNext(current)
+      steps.push(step)
+      current = next ?? current
+    }
+    return { level: this.level, seed: this.seed, founders, firstDigest: first.digest, steps }
+  }
+
+  private recover(parent: EncodedRecord): [PlannerStep, EncodedRecord | undefined] {
+    const survivors = parent.record.members
+      .map(({ hostId }) => hostId)
+      .filter(() => this.chance(0.4))
+    const recovery = recoverRing(parent, survivors)
+    const next = recovery.kind === 'recovered' ? recovery.sealed : undefined
+    return [{ survivors, digest: next?.digest ?? null }, next]
+  }
+
+  private planNext(parent: EncodedRecord): [PlannerStep, EncodedRecord | undefined] {
+    const { record } = parent
+    const scripted = this.opening.splice(0, 1)
+    const changes =
+      scripted.length > 0
+        ? scripted
+        : Array.from({ length: this.pick([0, 1, 1, 2]) }, () => this.drawChange(record))
+    const added = changes.map((change) =>
+      intentOf(idOf('n1'), record.epoch, this.random.int(1000), change),
+    )
+    const waiting = this.pending.filter(() => this.chance(0.6))
+    const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
+    const { applied, copied } = allAcks(parent)
+    const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
+    const inputs = {
+      intents,
+      applied: applied.filter(() => this.chance(ackRate)),
+      copied: copied.filter(() => this.chance(ackRate)),
+    }
+    const planned = plan(parent, inputs)
+    this.pending = intents.filter(({ id }) => planned.blocked.some((each) => each.id === id))
+    const next = planned.kind === 'next' ? encodeRecord(planned.record) : undefined
+    return [
+      { inputs: toHex(encoded(Inputs, inputs, MAX_INPUT_BYTES)), digest: next?.digest ?? null },
+      next,
+    ]
+  }
+
+  private drawNode(): Newcomer {
+    const locations = this.seed % 2 === 0 ? ['dc1/a'] : ['dc1/a', 'dc1/b', 'dc1/c', 'dc2/a']
+    const tokens = this.chance(0.01) ? 100 : this.pick([1, 4, 8])
+    return newcomer(`n${++this.nodeCount}@${this.pick(locations)}`, tokens, this.level)
+  }
+
+  private drawChange(record: RingRecord): RingChange {
+    const known = [...record.members, ...record.banned.slice(-1)].map((each) => each.hostId)
+    const hostId = this.pick(known)
+    const hostIds = [...new Set([hostId, this.chance(0.3) ? this.pick(known) : hostId])].sort()
+    const name = this.pick(['shop', 'logs'])
+    const replicas = this.pick([1, 2, 3, 5])
+    const replication = this.pick([
+      simple(replicas),
+      network({ dc1: replicas }),
+      network({ dc1: replicas, dc2: 1 }),
+      network({ dc2: 1 }),
+    ])
+    const [setting, value] = this.pick(SETTINGS)
+    const cancellable = [...record.moves, ...this.pending, { id: 'unknown' }]
+    const features = this.pick([this.level, Math.min(this.level + 1, FEATURES)])
+    const join = (): RingChange => ({ kind: 'join', who: this.drawNode() })
+    return this.pick<() => RingChange>([
+      join,
+      join,
+      join,
+      () => ({ kind: 'leave', hostId, force: this.chance(0.3) }),
+      () => ({ kind: 'remove', hostIds, loseData: this.chance(0.4) }),
+      () => ({ kind: 'replace', hostId, by: this.drawNode(), loseData: this.chance(0.4) }),
+      () => ({ kind: 'rebalance', bar: this.pick([1010, 1100, 2000]) }),
+      () => ({ kind: 'cancel', move: this.pick(cancellable).id }),
+      () => ({ kind: 'create', name, replication }),
+      () => ({ kind: 'create', name, replication }),
+      () => ({ kind: 'alter', name, replication }),
+      () => ({ kind: 'drop', name }),
+      () => ({ kind: 'replaceVoters', hostIds }),
+      () => ({ kind: 'configure', name: setting, value }),
+      () => ({ kind: 'upgrade', features }),
+      () => ({ kind: 'understand', hostId, features }),
+    ])()
+  }
+
+  private pick<T>(choices: readonly T[]): T {
+    return this.random.pick(choices)
+  }
+
+  private chance(probability: number): boolean {
+    return this.random.int(1000) < probability * 1000
+  }
+}
+
+for (let level = 1; level <= FEATURES; level++)
+  for (let seed = 1; seed <= HISTORIES_PER_LEVEL; seed++)
+    console.log(JSON.stringify(new HistoryRecorder(level, seed).record()))
