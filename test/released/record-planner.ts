@@ -2,7 +2,13 @@
 import { encoded } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
-import { intentOf, type Intent, type Newcomer, type RingChange } from '../../src/cluster/intent.js'
+import {
+  givenUpBy,
+  intentOf,
+  type Intent,
+  type Newcomer,
+  type RingChange,
+} from '../../src/cluster/intent.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { Inputs, plan } from '../../src/cluster/plan/plan.js'
 import { FEATURES } from '../../src/cluster/record/features.js'
@@ -105,10 +111,13 @@ class HistoryRecorder {
     const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
     const { applied, copied } = allAcks(parent)
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
+    // A node that is being removed is dead, and acknowledges nothing.
+    const dead = intents.flatMap(({ wish }) => givenUpBy(wish))
+    const acknowledges = (hostId: string) => !dead.includes(hostId) && this.chance(ackRate)
     const inputs = {
       intents,
-      applied: applied.filter(() => this.chance(ackRate)),
-      copied: copied.filter(() => this.chance(ackRate)),
+      applied: applied.filter(([hostId]) => acknowledges(hostId)),
+      copied: copied.filter(([, hostId]) => acknowledges(hostId)),
     }
     const planned = plan(parent, inputs)
     this.pending = intents.filter(({ id }) => planned.blocked.some((each) => each.id === id))
