@@ -1,10 +1,14 @@
 /**
- * `npm test`: installs and builds what is missing, runs the tests, and checks the types beside them. Tests
- * with real processes run three files at a time and mostly wait; those in virtual time take what is left of
- * all cores meanwhile. CI adds lint, format and unused code. What is no test is left out where
- * nothing that it reads has changed since it last passed. `npm test -- gossip` runs the tests of
- * test/gossip alone, `npm test -- probe` those that have that in their path, and flags for jest may follow.
- * The last line counts.
+ * `npm test`: installs and builds what is missing, then runs the tests, the type check, the linter,
+ * the format check and the search for unused code. The last line is the total.
+ *
+ * The checks are the same with and without `CI`, with one difference: a test that lacks a system
+ * package is skipped by name outside CI, and fails in CI.
+ *
+ * Tests with real processes mostly wait, so they run three files at a time, while tests in virtual
+ * time use the remaining CPU. A static check is not repeated if its inputs have not changed.
+ * `npm test -- gossip` runs only test/gossip, `npm test -- probe` only the files with that word in
+ * their path. Flags for jest may follow.
  */
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
@@ -32,16 +36,10 @@ import { root, tool } from './run.mjs'
 /** What starts processes, opens sockets or waits for a disk. */
 const REAL = /^test[/](agent|cli|examples|(book|bundle|deploy|fleet|pages|released[/]data)[.]test)/
 
-/**
- * What runs in CI, in the soak and when it is asked for by name: PostgreSQL under three agents, and the book in a
- * browser. Both take long, and few changes touch them.
- */
-const IN_CI = /^test[/](agent[/]consul[/]postgresql|pages)[.]test/
-
 /** What is typed and linted; settings of the tools among them. */
 const SOURCES = [
   ...['src', 'test', 'simulations', 'examples', 'bench', 'book', 'scripts', 'package-lock.json'],
-  ...['tsconfig.json', 'tsconfig.source.json', 'tsconfig.core.json', '.oxlintrc.json'],
+  ...['tsconfig.json', 'tsconfig.core.json', '.oxlintrc.json'],
   ...['jest.config.js', 'knip.config.js', '.prettierrc', '.prettierignore', 'docs'],
 ]
 
@@ -80,7 +78,7 @@ const real = jest(
   '--maxWorkers=3',
 )
 // Beside them from the first moment: at the end one core would be left alone with it for minutes.
-const checked = whole ? checkTypes().then(() => (inCi ? checkSources() : undefined)) : undefined
+const checked = whole ? checkSources() : undefined
 const counts = [await virtual, await real]
 await checked
 
@@ -93,7 +91,7 @@ if (tests === 0) faults.push('no test was run')
 const failed = counts.reduce((sum, count) => sum + count.failed, lacking + faults.length)
 
 for (const name of skipped) console.log(`Skipped: ${name}`)
-if (lacking > 0) console.log('Here nothing may be skipped: install what these tests ask for.')
+if (lacking > 0) console.log('Skipped tests fail in CI. Install the packages that they need.')
 if (faults.length > 0) console.log(`Failed: ${faults.join(', ')}.`)
 console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed === 0 ? 0 : 1
@@ -114,24 +112,12 @@ function wanted() {
     .filter((path) => path.endsWith('.test.ts'))
   const [only = '', ...more] = parts
   const inFolder = all.filter((path) => path.startsWith(`test/${only}/`))
-  if (parts.length === 0) return inCi ? all : all.filter((path) => !IN_CI.test(path))
+  if (parts.length === 0) return all
   if (more.length === 0 && inFolder.length > 0) return inFolder
   return all.filter((path) => parts.some((part) => new RegExp(part, 'i').test(join(root, path))))
 }
 
-/**
- * In CI the linter checks them on its way: it reads all of them anyhow, and nothing is kept there. That the
- * core compiles by itself is tested: see test/core.test.ts.
- */
-async function checkTypes() {
-  const projects = ['tsconfig.source.json', 'book/interactive/tsconfig.json']
-  for (const project of inCi ? [] : [...projects, 'src/dashboard/tsconfig.json'])
-    await check(
-      `types by ${project}`,
-      async () => (await tool('tsc', ['-p', project], { yielding: true })).ok,
-    )
-}
-
+/** The linter also type-checks every file, each under its nearest tsconfig.json. */
 async function checkSources() {
   const typed = ['--type-aware', '--type-check', '--report-unused-disable-directives']
   await check('types and lint', async () => (await tool('oxlint', typed, { yielding: true })).ok)

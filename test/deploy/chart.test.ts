@@ -24,16 +24,15 @@ test('each value of the chart may be set', () => {
   expect(Object.keys(properties).sort()).toEqual([...Object.keys(values), 'global'].sort())
 })
 
-// In CI a skipped test fails the suite.
-if (lacking.length > 0)
-  process.stderr.write(
-    `Left out: the chart before a real API server, for it needs ${lacking.join(', ')}. See test/deploy/README.md.\n`,
-  )
-else
-  test('Kubernetes takes what the chart makes', () => {
+const testWithKubernetes = lacking.length === 0 ? test : test.skip
+
+testWithKubernetes(
+  `a Kubernetes API server accepts the chart (needs root, ${TOOLS.join(', ')})`,
+  () => {
     const WORK = mkdtempSync(join(tmpdir(), 'murmur-chart-'))
     const how = { encoding: 'utf8', env: { ...process.env, WORK } } as const
     const { stdout, stderr } = spawnSync('bash', ['test/deploy/chart.sh'], how)
     rmSync(WORK, { recursive: true })
     expect(stdout + stderr).toMatch(/ passed, 0 failed/)
-  })
+  },
+)
