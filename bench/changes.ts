@@ -130,8 +130,9 @@ function replace(count: number): void {
     const { event } = told
     if (event.kind === 'cut.detected') cut = Math.min(cut, told.at - from)
     if (event.kind === 'ring.changed')
-      for (const why of event.why)
-        if (why.endsWith(': prepared')) prepared.add(`${event.epoch} ${why}`)
+      for (const reason of event.reasons)
+        if (reason.code === 'remove.started')
+          prepared.add(`${event.epoch} ${reason.nodes.join(', ')}`)
   }
   world.run(2000)
   for (const host of world.hosts.slice(0, 10 * RACKS)) if (host.rack === 'rack0') world.crash(host)

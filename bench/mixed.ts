@@ -166,7 +166,7 @@ try {
   for (let i = 0; i < ROWS; i++) await accepts('n2', 'kv', 'put', 'shop', `k${i}`, 'value')
   for (let i = 0; i < DELETED; i++) await accepts('n3', 'kv', 'delete', 'shop', `k${i}`)
   await refuses('n1', /needs feature level 2.*murmur config upgrade/s, ...OWN)
-  await refuses('n1', /understands features up to 1, not 2/, 'config', 'upgrade')
+  await refuses('n1', /up to 1, not 2/, 'config', 'upgrade')
   for (const name of ['n2', 'n3'] as const) {
     await exchange(name)
     await agreed(`${name} is exchanged, and says so`, (told) =>

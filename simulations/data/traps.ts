@@ -8,6 +8,7 @@ import { inflict } from '../fault.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 import { perform, type RingAct, type Snare } from './ring-scenario.js'
+import { givenUpBy } from '../../src/cluster/intent.js'
 
 type Ambush = Extract<RingAct, { kind: 'ambush' }>
 type Trap = Extract<RingAct, { kind: 'trap' }>
@@ -50,7 +51,7 @@ export class Traps {
     const { world } = this
     const { kind } = event
     if (!this.armed) return
-    if (kind === 'ring.proposed') this.proposed(name, event.why)
+    if (kind === 'ring.proposed') this.proposed(name)
     const place = this.traps.findIndex(({ on }) => `ring.${on}` === kind)
     for (const trap of place < 0 ? [] : this.traps.splice(place, 1))
       world.after(trap.wait, () => {
@@ -77,10 +78,12 @@ export class Traps {
     })
   }
 
-  private proposed(by: string, why: readonly string[]): void {
-    const place = this.returns.findIndex(({ node }) =>
-      why.some((each) => each.startsWith(`${node} removed`) || each.includes(`place of ${node}`)),
-    )
+  private proposed(by: string): void {
+    const { world } = this
+    if (this.returns.length === 0) return
+    const pending = world.host(by).node?.ringView().intents ?? []
+    const removed = pending.flatMap(({ wish }) => givenUpBy(wish))
+    const place = this.returns.findIndex(({ node }) => removed.includes(world.host(node).hostId))
     for (const each of place < 0 ? [] : this.returns.splice(place, 1))
       this.world.after(0, () => comeBack(this.world, each, by))
   }

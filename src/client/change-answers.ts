@@ -39,9 +39,16 @@ const plan = v.looseObject({
   bytes: v.optional(share),
 })
 
+/** A reason as data. Both are null below feature level 5, and absent from older agents. */
+const reasonFields = {
+  code: v.optional(v.nullable(v.string())),
+  values: v.optional(v.nullable(v.record(v.string(), v.unknown()))),
+}
+
 const preview = v.looseObject({
   verdict: v.picklist(['done', 'waits', 'void', 'refused']),
   why: v.string(),
+  ...reasonFields,
   next: v.nullable(v.string()),
   steps,
   plan: v.nullable(plan),
@@ -150,12 +157,16 @@ const banned = v.looseObject({
 
 const keyspace = v.looseObject({ name: v.string(), replication: v.string() })
 
+/** One entry for each text in `why`. */
+const recordReasons = v.optional(v.array(v.looseObject({ outcome: v.string(), ...reasonFields })))
+
 const cluster = v.looseObject({
   cluster: v.string(),
   clusterId: v.nullable(v.string()),
   epoch: v.nullable(v.number()),
   digest: v.optional(v.nullable(v.string())),
   why: v.array(v.string()),
+  reasons: recordReasons,
   agreed: v.boolean(),
   unreachable: v.array(v.string()),
   versions: v.array(
@@ -218,6 +229,7 @@ const decision = v.looseObject({
   id: v.string(),
   outcome: v.picklist(['done', 'refused', 'void']),
   why: v.nullable(v.string()),
+  ...reasonFields,
 })
 
 const recordMember = v.looseObject({
@@ -253,6 +265,7 @@ const record = v.looseObject({
   epoch: v.number(),
   digest: v.string(),
   why: v.array(v.string()),
+  reasons: recordReasons,
   /** The intents that this record decides. An agent of an earlier release does not say them. */
   decided: v.optional(v.array(decision)),
   members: v.array(recordMember),

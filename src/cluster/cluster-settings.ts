@@ -3,8 +3,7 @@
  * change for all at one epoch. The record holds what differs from the defaults. Beside them stand settings that users name,
  * such as the schema version of what runs on the cluster.
  */
-import { nearest } from '../base/nearest.js'
-import { settle, validRange, type Declarations, type Values } from '../base/settings.js'
+import { settle, type Declarations, type Values } from '../base/settings.js'
 import type { ConfigEntry } from './record/record.js'
 
 export const clusterSettings = {
@@ -83,25 +82,10 @@ export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
   return values
 }
 
-/**
- * Why a setting cannot have this value; undefined if it can. The text enters ring records, which
- * voters of all releases compare, so it is written here and must not be reworded.
- *
- * @param value '' restores the default
- */
+/** Why a setting cannot have this value, if so. @param value '' restores the default */
 export function problemOf(name: string, value: string): string | undefined {
-  const declarations: Declarations = clusterSettings
-  const setting = Object.hasOwn(declarations, name) ? declarations[name] : undefined
-  if (setting === undefined) {
-    const near = nearest(name, Object.keys(declarations))
-    return `${name}: there is no such setting${near === undefined ? '' : `, did you mean ${near}?`}`
-  }
-  if (value === '' || settle(declarations, { [name]: value }).problems.length === 0)
-    return undefined
-  const needsInteger = setting.kind === 'number' && setting.fraction !== true
-  const isFraction = Number.isFinite(Number(value)) && !Number.isInteger(Number(value))
-  const hint = needsInteger && isFraction ? ', as a whole number' : ''
-  return `${name}: ${JSON.stringify(value)} is not valid, give ${validRange(setting)}${hint}`
+  const given = value === '' ? undefined : value
+  return settle(clusterSettings, { [name]: given }).problems[0]?.says
 }
 
 /** The one text of a value: `1.10` and `1.1` must not make different records. */

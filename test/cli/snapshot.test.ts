@@ -153,7 +153,7 @@ test('into other datacenters it is restored by the step that the refusal names',
   const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('')
   writeFileSync(join(folder, 'far.snapshot'), gzipSync(text))
   const { world } = await called('snapshot', 'restore', 'far.snapshot', '--api', api())
-  const [, create = ''] = /no node is in fra1.*`murmur (.*)`/.exec(world.err.text) ?? []
+  const [, create = ''] = /fra1.*`murmur (.*)`/.exec(world.err.text) ?? []
   await command(...create.replace('DATACENTER=COPIES', 'dc1=2').split(' '), '--wait')
   expect(await command('snapshot', 'restore', 'far.snapshot')).toBe('1 rows written.\n')
   await command('keyspace', 'drop', 'far', '--wait')

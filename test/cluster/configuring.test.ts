@@ -43,17 +43,17 @@ describe('a setting', () => {
     expect(a?.record.config).toEqual(b?.record.config)
     expect(
       verdict(after(three, [configure('autoReplace', '1')]), configure('autoReplace', 'true')),
-    ).toMatchObject({ kind: 'void', why: 'autoReplace is true already' })
+    ).toMatchObject({ kind: 'void', reason: { code: 'setting.unchanged', value: 'true' } })
   })
 
   test.each([
-    ['autoReplaceAfter', '60', /"60" is not valid, give 300 to 604800 s/],
-    ['autoReplace', 'perhaps', /give true or false/],
-    ['autoReplaced', 'true', /no such setting, did you mean autoReplace\?/],
-  ])('%s = %s is refused', (name, value, why) => {
+    ['autoReplaceAfter', '60'],
+    ['autoReplace', 'perhaps'],
+    ['autoReplaced', 'true'],
+  ])('%s = %s is refused', (name, value) => {
     expect(verdict(three, configure(name, value))).toMatchObject({
       kind: 'refused',
-      why: expect.stringMatching(why),
+      reason: { code: 'setting.invalid', setting: name, value },
     })
   })
 
@@ -95,11 +95,11 @@ describe('a keyspace that is altered', () => {
     const join = { kind: 'join', who: newcomer('n5') } as const
     expect(verdict(after(shop, [alter(3)]), join)).toMatchObject({
       kind: 'waits',
-      why: expect.stringContaining('(alter shop) holds one of its ranges'),
+      reason: { code: 'wait.overlapping-move', move: { kind: 'alter', keyspace: 'shop' } },
     })
     expect(verdict(after(shop, [join]), alter(3))).toMatchObject({
       kind: 'waits',
-      why: expect.stringContaining('(join n5) holds one of its ranges'),
+      reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n5'] } },
     })
   })
 
@@ -110,7 +110,7 @@ describe('a keyspace that is altered', () => {
     const verdicts = [2, 3].map((features) => verdict(altering, { kind: 'upgrade', features }))
     expect(verdicts).toMatchObject([
       { kind: 'done' },
-      { kind: 'waits', why: expect.stringContaining('alter shop is under way') },
+      { kind: 'waits', reason: { code: 'wait.move-in-progress', move: { keyspace: 'shop' } } },
     ])
     expect(verdict(finished(altering), { kind: 'upgrade', features: 3 }).kind).toBe('done')
   })
@@ -131,16 +131,21 @@ describe('a keyspace that is altered', () => {
   })
 
   test.each([
-    ['of no such name', alter(3, 'ship'), 'refused', /there is no keyspace ship/],
+    [
+      'of no such name',
+      alter(3, 'ship'),
+      'refused',
+      { code: 'keyspace.not-found', keyspace: 'ship' },
+    ],
     [
       'to a datacenter without nodes',
       { ...alter(3), replication: network({ dc7: 3 }) },
       'refused',
-      /no node is in dc7/,
+      { code: 'keyspace.unknown-dc', dc: 'dc7' },
     ],
-    ['to what it is', alter(2), 'void', /is kept so already/],
-  ])('%s', (_, wish, kind, why) => {
-    expect(verdict(shop, wish)).toMatchObject({ kind, why: expect.stringMatching(why) })
+    ['to what it is', alter(2), 'void', { code: 'keyspace.unchanged', keyspace: 'shop' }],
+  ])('%s', (_, wish, kind, reason) => {
+    expect(verdict(shop, wish)).toMatchObject({ kind, reason })
   })
 })
 
@@ -155,8 +160,8 @@ test('the feature level rises only to what every member understands', () => {
   const upgrade = { kind: 'upgrade', features: 2 } as const
   expect(verdict(three, upgrade)).toMatchObject({
     kind: 'refused',
-    why: 'n1 understands features up to 1, not 2',
-    next: 'Run a newer murmur on n1 first.',
+    reason: { code: 'level.unsupported', node: 'n1', supported: 1, requested: 2 },
+    next: expect.stringContaining('n1'),
   })
   expect(verdict(three, { kind: 'upgrade', features: 1 })).toMatchObject({ kind: 'void' })
   const { record } = three
@@ -166,7 +171,7 @@ test('the feature level rises only to what every member understands', () => {
   expect(raised.record.features).toBe(2)
   expect(verdict(raised, { kind: 'join', who: newcomer('n4') })).toMatchObject({
     kind: 'refused',
-    why: 'n4 understands features up to 1, the cluster uses 2',
+    reason: { code: 'level.node-too-old', node: 'n4', supported: 1, level: 2 },
   })
 })
 
@@ -184,7 +189,7 @@ test('a member says what its exchanged program understands, and then the level c
   expect(after(upgraded, [older]).record.members.map((each) => each.features)).toEqual([2, 1, 2])
   expect(verdict(raised, older)).toMatchObject({
     kind: 'refused',
-    why: 'n2 understands features up to 1, the cluster uses 2',
+    reason: { code: 'level.node-too-old', node: 'n2', supported: 1, level: 2 },
   })
   expect(verdict(raised, { ...older, features })).toMatchObject({ kind: 'void' })
   expect(verdict(three, { ...older, hostId: idOf('n9') })).toMatchObject({ kind: 'void' })

@@ -4,8 +4,14 @@ import { intentOf, type Newcomer, type RingChange } from '../../src/cluster/inte
 import { Peers } from '../../src/cluster/peers.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { handoverOf } from '../../src/cluster/plan/committee.js'
-import { NO_INPUTS, plan, type Inputs, type Planned } from '../../src/cluster/plan/plan.js'
-import type { RequestVerdict } from '../../src/cluster/plan/step.js'
+import {
+  NO_INPUTS,
+  plan,
+  type Blocked,
+  type DecidedRequest,
+  type Inputs,
+  type Planned,
+} from '../../src/cluster/plan/plan.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { network } from '../../src/ring/replication.js'
@@ -54,11 +60,13 @@ export function after(
 }
 
 /** The verdict on one wish. */
-export function verdict(parent: EncodedRecord, wish: RingChange): RequestVerdict {
+export function verdict(
+  parent: EncodedRecord,
+  wish: RingChange,
+): DecidedRequest['verdict'] | (Blocked & { kind: 'waits' }) {
   const made = planned(parent, [wish])
   const [taken] = made.kind === 'next' ? made.taken : []
-  if (taken !== undefined) return taken.verdict
-  return { kind: 'waits', why: made.blocked.map(({ why }) => why).join('; ') }
+  return taken?.verdict ?? { kind: 'waits', ...known(made.blocked.at(-1), 'a blocked request') }
 }
 
 /** The record with a keyspace of so many copies in dc1. */

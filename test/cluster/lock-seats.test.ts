@@ -134,7 +134,7 @@ describe('whoever leaves', () => {
     expect(names(leaving.record)).toContain(`${only} leaving`)
     expect(planned(leaving, [])).toMatchObject({
       kind: 'nothing',
-      blocked: [{ why: `waits for ${other} to copy the locks`, missing: [idOf(other)] }],
+      blocked: [{ reason: { code: 'wait.lock-state', nodes: [other] }, missing: [idOf(other)] }],
     })
     expect(verdict(leaving, leave(other))).toMatchObject({ kind: 'refused' })
     expect(verdict(leaving, remove(other))).toMatchObject({ kind: 'refused' })

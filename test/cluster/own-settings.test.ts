@@ -33,22 +33,26 @@ test('the longest name and value fit, and text may be of any script and of sever
 
 describe('it is refused, with the next step,', () => {
   test.each([
-    ['without a name', 'app.', 'x', /"app." is no name of a setting/],
-    ['with a name too long', `app.${'ä'.repeat(33)}`, 'x', /is no name of a setting/],
-    ['with a space in its name', 'app.my schema', 'x', /is no name of a setting/],
-    ['with an escape in its name', 'app.\u001b[2J', 'x', /"app.\\u001b\[2J" is no name/],
-    ['with a value too long', 'app.schema', 'x'.repeat(16_001), /has 16001 bytes, and 16000 are/],
-    ['with half a character', 'app.schema', '\ud83d', /is no text/],
-  ])('%s', (_, name, value, why) => {
+    ['without a name', 'app.', 'x', 'invalid-name'],
+    ['with a name too long', `app.${'ä'.repeat(33)}`, 'x', 'invalid-name'],
+    ['with a space in its name', 'app.my schema', 'x', 'invalid-name'],
+    ['with an escape in its name', 'app.\u001b[2J', 'x', 'invalid-name'],
+    ['with a value too long', 'app.schema', 'x'.repeat(16_001), 'too-large'],
+    ['with half a character', 'app.schema', '\ud83d', 'invalid-value'],
+  ])('%s', (_, name, value, code) => {
     const said = verdict(ring, configure(name, value))
-    expect(said).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
+    expect(said).toMatchObject({
+      kind: 'refused',
+      reason: { code: `app-setting.${code}`, setting: name },
+    })
+    expect(said.why).not.toContain('\u001b')
     expect('next' in said && said.next.length > 8).toBe(true)
   })
 
   test('below feature level 2, with the command that raises it', () => {
     expect(verdict(founders('n1', 'n2'), configure('app.schema', '7'))).toMatchObject({
       kind: 'refused',
-      why: 'app.schema needs feature level 2, and the ring is at 1',
+      reason: { code: 'app-setting.needs-level', required: 2, level: 1 },
       next: expect.stringContaining('murmur config upgrade'),
     })
   })
@@ -60,7 +64,7 @@ describe('it is refused, with the next step,', () => {
     )
     expect(verdict(full, configure('app.5', 'x'.repeat(1600)))).toMatchObject({
       kind: 'refused',
-      why: expect.stringMatching(/would take \d+ bytes with app.5, and 65536 are the most/),
+      reason: { code: 'app-setting.total-too-large', setting: 'app.5', limit: 65_536 },
     })
     expect(verdict(full, configure('app.1', 'x')).kind).toBe('done')
   })

@@ -21,6 +21,7 @@ import {
   verdict,
   withKeyspace,
 } from './fixture.js'
+import type { Reason } from '../../src/cluster/record/reason.js'
 
 const three = founders('n1', 'n2', 'n3')
 const shop = withKeyspace(three)
@@ -52,7 +53,7 @@ describe('a movement', () => {
     expect(planned(prepared, [], { applied: without('n4'), copied }).kind).toBe('nothing')
     expect(planned(prepared, [], { applied, copied: [] })).toMatchObject({
       kind: 'nothing',
-      blocked: [{ why: 'waits for n4 to copy its ranges', missing: [idOf('n4')] }],
+      blocked: [{ reason: { code: 'wait.streaming', nodes: ['n4'] }, missing: [idOf('n4')] }],
     })
     const late = applied.map(([hostId]) => [hostId, 2] as const)
     expect(planned(prepared, [], { applied: late, copied }).kind).toBe('nothing')
@@ -82,7 +83,7 @@ describe('a movement', () => {
     const prepared = after(shop, [join('n4')])
     expect(verdict(prepared, join('n5'))).toMatchObject({
       kind: 'waits',
-      why: expect.stringContaining('join n4'),
+      reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n4'] } },
     })
   })
 
@@ -104,53 +105,83 @@ describe('a movement', () => {
 describe('it is refused, with the reason and the next step,', () => {
   const gone = finished(after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]))
 
-  test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], RegExp]>([
-    ['to join with a banned id', gone, join('n4'), /n4 was removed at epoch .*banned for good/],
-    ['to leave copies short', shop, leave('n3'), /shop keeps 3 copies in dc1, 2 nodes/],
+  test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], Partial<Reason>]>([
+    [
+      'to join with a banned id',
+      gone,
+      join('n4'),
+      { code: 'node.banned', node: 'n4', as: 'removed' },
+    ],
+    [
+      'to leave copies short',
+      shop,
+      leave('n3'),
+      { code: 'leave.too-few-nodes', keyspace: 'shop', dc: 'dc1', replicas: 3, left: 2 },
+    ],
     [
       'to leave racks short',
       withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a')),
       leave('n3'),
-      /2 racks would be left/,
+      { code: 'leave.too-few-racks', replicas: 3, left: 2 },
     ],
-    ['to leave while it joins', after(shop, [join('n4')]), leave('n4'), /n4 is still joining/],
-    ['to remove one that joins', after(shop, [join('n4')]), remove(['n4']), /n4 is still joining/],
+    [
+      'to leave while it joins',
+      after(shop, [join('n4')]),
+      leave('n4'),
+      { code: 'node.still-joining', node: 'n4' },
+    ],
+    [
+      'to remove one that joins',
+      after(shop, [join('n4')]),
+      remove(['n4']),
+      { code: 'node.still-joining', node: 'n4' },
+    ],
     [
       'to replace one that leaves',
       after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
       replace('n4', 'n9'),
-      /n4 is leaving/,
+      { code: 'replace.wrong-state', node: 'n4', state: 'leaving' },
     ],
-    ['to replace by one that is banned', gone, replace('n3', 'n4'), /n4 was removed at epoch/],
-    ['to remove everybody', founders('n1', 'n2'), remove(['n1', 'n2']), /nobody would be left/],
-    ['to leave as the last', founders('n1'), leave('n1'), /n1 is the last node/],
+    [
+      'to replace by one that is banned',
+      gone,
+      replace('n3', 'n4'),
+      { code: 'node.banned', node: 'n4' },
+    ],
+    [
+      'to remove everybody',
+      founders('n1', 'n2'),
+      remove(['n1', 'n2']),
+      { code: 'remove.all-members' },
+    ],
+    ['to leave as the last', founders('n1'), leave('n1'), { code: 'leave.last-node', node: 'n1' }],
     [
       'to remove so many that a range has no majority',
       withKeyspace(founders('n1', 'n2', 'n3', 'n4')),
       remove(['n1', 'n2']),
-      /no majority is left of a range held by/,
+      { code: 'move.no-quorum' },
     ],
     [
       'to replace by one of another rack',
       shop,
       replace('n3', 'n9@other'),
-      /n9 is in dc1 other, n3 was in dc1 rack1/,
+      { code: 'replace.wrong-location', node: 'n3', rack: 'rack1', by: 'n9', byRack: 'other' },
     ],
     [
       'to create a keyspace in a datacenter without nodes',
       three,
       { kind: 'create', name: 'k', replication: network({ dc9: 3 }) },
-      /no node is in dc9/,
+      { code: 'keyspace.unknown-dc', dc: 'dc9' },
     ],
     [
       'to create a keyspace over another',
       shop,
       { kind: 'create', name: 'shop', replication: network({ dc1: 2 }) },
-      /exists with NetworkTopologyStrategy/,
+      { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
     ],
-  ])('%s', (_, parent, wish, why) => {
+  ])('%s', (_, parent, wish, reason) => {
     const said = verdict(parent, wish)
-    expect(said).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
+    expect(said).toMatchObject({ kind: 'refused', reason })
     expect('next' in said && said.next.length > 10).toBe(true)
   })
 
@@ -159,6 +190,14 @@ describe('it is refused, with the reason and the next step,', () => {
     const command = `\`murmur replace n3 --by ${idOf('n9')} --accept-data-loss\``
     expect(said).toMatchObject({ kind: 'refused', next: expect.stringContaining(command) })
     expect(said).not.toMatchObject({ next: expect.stringContaining('murmur agent') })
+  })
+
+  test('to take the only node of a rack, with advice about racks, since no replica is lost', () => {
+    const racks = withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a'))
+    const refusal = verdict(racks, leave('n3'))
+    expect(refusal).toMatchObject({ next: expect.stringContaining('rack c') })
+    expect(refusal).toMatchObject({ next: expect.not.stringContaining('fewer') })
+    expect(names(finished(after(racks, [leave('n3', true)])).record)).toHaveLength(3)
   })
 
   test('but done where the operator accepts the loss', () => {
@@ -176,7 +215,7 @@ describe('a keyspace keeps its last copy', () => {
     return after(firstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
   }
   const none = { kind: 'alter', name: 'far', replication: network({ dc1: 0 }) } as const
-  const emptied = { kind: 'refused', why: 'no node would keep the rows of the keyspace far' }
+  const emptied = { kind: 'refused', reason: { code: 'move.no-replica', keyspace: 'far' } }
 
   test('against an alter and a forced leave, until its copies are elsewhere or it is dropped', () => {
     const held = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
@@ -200,7 +239,9 @@ describe('a keyspace keeps its last copy', () => {
     ])
     const late = { kind: 'create', name: 'late', replication: network({ dc3: 1 }) } as const
     expect(verdict(leaving, late).kind).toBe('waits')
-    expect(verdict(finished(leaving), late)).toMatchObject({ why: 'no node is in dc3' })
+    expect(verdict(finished(leaving), late)).toMatchObject({
+      reason: { code: 'keyspace.unknown-dc', dc: 'dc3' },
+    })
   })
 
   test('below the level plans stay as they were, but nobody is advised to force it', () => {
@@ -210,7 +251,7 @@ describe('a keyspace keeps its last copy', () => {
       'done',
     ])
     expect(verdict(held, leave('n3'))).toMatchObject({
-      why: 'the keyspace far keeps 1 copies in dc2, 0 nodes would be left',
+      reason: { code: 'leave.too-few-nodes', keyspace: 'far', dc: 'dc2', replicas: 1, left: 0 },
       next: expect.not.stringContaining('--force'),
     })
   })
@@ -332,7 +373,8 @@ test('a request that cannot be written is refused for what is wrong with it', ()
   for (const wish of wishes)
     expect(verdict(ring, wish)).toMatchObject({
       kind: 'refused',
-      next: expect.stringMatching(/^Give a name or an id of 1 to \d+ bytes/),
+      reason: { code: 'request.too-large' },
+      next: expect.stringContaining('64 bytes'),
     })
 })
 

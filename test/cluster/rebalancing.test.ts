@@ -85,10 +85,10 @@ describe('where all keyspaces have SimpleStrategy', () => {
 })
 
 test.each([
-  [FEATURE_LEVELS.rebalanceMustImprove, /^no token moves/],
-  [FEATURE_LEVELS.rebalanceMustImprove - 1, /^0 token moves/],
-])('at feature level %i one that finds no move says %s', (features, why) => {
+  [FEATURE_LEVELS.rebalanceMustImprove, 'rebalance.no-improvement'],
+  [FEATURE_LEVELS.rebalanceMustImprove - 1, 'rebalance.no-moves'],
+])('at feature level %i one that finds no move says %s', (features, code) => {
   const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, features))
   const held = withKeyspace(firstRecord(heavy, 0))
-  expect(verdict(held, { kind: 'rebalance', bar: 1050 }).why).toMatch(why)
+  expect(verdict(held, { kind: 'rebalance', bar: 1050 }).reason?.code).toBe(code)
 })

@@ -44,7 +44,7 @@ describe('a recovered record', () => {
     const by = newcomer('n9')
     const said = verdict(made, { kind: 'replace', hostId: idOf('n3'), by, loseData: false })
     expect(said).toMatchObject({
-      why: 'n3 is lost',
+      reason: { code: 'replace.wrong-state', node: 'n3', state: 'lost' },
       next: expect.stringContaining('without --replace'),
     })
     expect(verdict(made, { kind: 'cancel', move: made.record.moves[0]?.id ?? '' }).kind).toBe(
@@ -97,7 +97,7 @@ describe('a recovered record', () => {
     const [move] = made.record.moves
     expect(verdict(made, { kind: 'cancel', move: move?.id ?? '' })).toMatchObject({
       kind: 'refused',
-      why: 'n3 was given up at a recovery',
+      reason: { code: 'move.irreversible', node: 'n3' },
     })
   })
 })

@@ -1,5 +1,4 @@
 /** A ring whose record would be too large is not founded and does not grow, and says what to do. */
-import { advise } from '../../src/base/advice.js'
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -22,7 +21,8 @@ import { identityOf, type Identity } from '../../src/gossip/identity.js'
 import { after, allAcks, founders, idOf, newcomer, verdict, withKeyspace } from './fixture.js'
 
 const COUNT = 122
-const NEXT = 'Start new nodes with fewer --tokens: 16 are the default.'
+/** The advice to start nodes with fewer tokens. */
+const steps = [{ parts: expect.arrayContaining([{ setting: 'tokens' }]) }]
 
 function name(place: number): string {
   return `n${place + 1}`
@@ -62,10 +62,10 @@ function scene(tokens: number) {
 test('122 founders of 1,024 tokens are told to take fewer, and found a ring once they do', () => {
   const { founding, outbox, restart } = scene(1024)
   for (const now of [0, 100, 5000]) founding.work(now)
-  const why = `a ring of ${COUNT} nodes with ${COUNT * 1024} tokens does not fit into its record`
-  const event = { kind: 'ring.refused', wish: 'found', reason: why, steps: advise(NEXT).steps }
-  expect(outbox.drain()).toEqual([{ kind: 'event', event }])
-  expect(founding.obstacle).toEqual({ kind: 'refused', why, ...advise(NEXT) })
+  const reason = { code: 'record.full-for-tokens', nodes: COUNT, tokens: COUNT * 1024 }
+  const event = { kind: 'ring.refused', wish: 'found', reason: founding.obstacle?.why, steps }
+  expect(outbox.drain()).toMatchObject([{ kind: 'event', event }])
+  expect(founding.obstacle).toMatchObject({ kind: 'refused', reason, steps })
   expect(founding.found()).toEqual(founding.obstacle)
   restart(1)
   for (const now of [6000, 6100]) founding.work(now)
@@ -90,8 +90,8 @@ function fullRing(): EncodedRecord {
 test('a full ring takes no newcomer of 1,024 tokens, and one of 16', () => {
   const full = fullRing()
   const join = (tokens: number) => verdict(full, { kind: 'join', who: newcomer('n121', tokens) })
-  const why = `a ring of 121 nodes with ${121 * 1024} tokens does not fit into its record`
-  expect(join(1024)).toEqual({ kind: 'refused', why, ...advise(NEXT) })
+  const reason = { code: 'record.full-for-tokens', nodes: 121, tokens: 121 * 1024 }
+  expect(join(1024)).toMatchObject({ kind: 'refused', reason, steps })
   expect(join(16).kind).toBe('done')
 })
 
@@ -101,10 +101,8 @@ test('a full ring is levelled only while it holds no data', () => {
   expect(verdict(empty, level).kind).toBe('done')
   expect(isWorthLevelling(empty.record)).toBe(true)
   const full = withKeyspace(empty)
-  const why = expect.stringMatching(
-    /^a rebalance of \d+ nodes with \d+ tokens does not fit into the record of the ring$/,
-  )
-  expect(verdict(full, level)).toEqual({ kind: 'refused', why, ...advise(NEXT) })
+  const reason = { code: 'record.full-for-rebalance' }
+  expect(verdict(full, level)).toMatchObject({ kind: 'refused', reason, steps })
   expect(isWorthLevelling(full.record)).toBe(false)
 })
 
@@ -137,7 +135,7 @@ describe('after very many nodes have left', () => {
     const full = ringWith({ banned: leftBy(20_000) })
     expect(verdict(full, leave)).toMatchObject({
       kind: 'refused',
-      why: 'the record of the ring has no room for more nodes that left',
+      reason: { code: 'record.list-full', list: 'banned' },
       steps: [{ do: 'run', argv: ['murmur', 'config', 'upgrade'] }],
     })
     expect(verdict(full, { kind: 'configure', name: 'autoReplace', value: 'true' }).kind).toBe(
@@ -162,7 +160,11 @@ test.each([1024, 1025])(
     } as const
     const said = verdict(founders('n1', 'n2', 'n3'), gone)
     if (count === 1024) expect(said.kind).toBe('done')
-    else expect(said).toMatchObject({ next: 'Name at most 1024 nodes at a time.' })
+    else
+      expect(said).toMatchObject({
+        reason: { code: 'request.too-large' },
+        next: expect.stringContaining('1024'),
+      })
   },
 )
 
@@ -195,7 +197,7 @@ test('a change begins only if the answers of all nodes that it concerns fit besi
   const alter = { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) } as const
   const said = verdict(largeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
   expect(said).toMatchObject({
-    why: expect.stringMatching(/no room for the answers of the 4600 nodes/),
+    reason: { code: 'record.full-for-acks', nodes: 4600 },
   })
   const begun = after(largeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
   const acks = allAcks(begun)

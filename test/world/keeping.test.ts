@@ -56,7 +56,7 @@ test('a member without rows acknowledges no copy while others keep some', () => 
   expect(membersIn(recordOf(first))).toEqual(['n1', 'n2 leaving', 'n3', 'n4'])
   const [hold] = ringOf(first).holds
   expect(hold?.missing).toContain(last.hostId)
-  expect(hold?.why).toMatch(/^waits for .*n4.* to copy its ranges$/)
+  expect(hold?.reason).toEqual({ code: 'wait.streaming', nodes: expect.arrayContaining(['n4']) })
   expect(last.node?.ringView().copies).toEqual([])
 })
 

@@ -4,18 +4,11 @@
  */
 import { expect, test } from '@jest/globals'
 import { ringed } from '../../simulations/ringed.js'
-import type { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
-import { nth, tales } from './story.js'
-import { recordOf, settle } from './ring-story.js'
+import { nth } from './story.js'
+import { recordOf, settle, recordedReasons } from './ring-story.js'
 
 const nodes = sample(100, 52)
-
-/** What the records after the first one changed, each once. */
-function changes(world: World): string[] {
-  const later = tales(world, 'ring.changed').filter(({ event }) => event.epoch > 1)
-  return [...new Set(later.flatMap(({ event }) => event.why))]
-}
 
 test('a join settles in a few seconds, in three records', () => {
   const world = ringed({ nodes })
@@ -23,10 +16,10 @@ test('a join settles in a few seconds, in three records', () => {
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
   const took = settle(world, world.hosts, ({ members }) => members.length === nodes + 1)
   expect(took).toBeLessThan(8000)
-  expect(changes(world)).toEqual([
-    'late joins with 16 tokens: prepared',
-    'join late: the new copies are read',
-    'join late: done',
+  expect(recordedReasons(world)).toMatchObject([
+    { code: 'join.started', node: 'late', tokens: 16 },
+    { code: 'move.reading-new', nodes: ['late'] },
+    { code: 'move.completed', nodes: ['late'] },
   ])
 })
 
@@ -38,7 +31,7 @@ test('a seat of the committee does not stay with a dead node, though nothing els
   const [dead] = world.hosts.filter(({ hostId }) => hostId === seated)
   if (dead !== undefined) world.crash(dead)
   settle(world, world.live, (record) => !record.committee.includes(seated), 40_000)
-  expect(changes(world)).toEqual(['1 seats of the committee given to others'])
+  expect(recordedReasons(world)).toEqual([{ code: 'ring-voters.replaced', count: 1 }])
   expect(recordOf(nth(world.live, 0)).moves).toEqual([])
 })
 
@@ -53,10 +46,10 @@ test('those of one rack that crash at once are given up by one change, with auto
   const ofOneRack = world.hosts.filter(({ rack }) => rack === 'rack0').slice(0, 10)
   for (const host of ofOneRack) world.crash(host)
   world.run(290_000)
-  const prepared = (): string[] => changes(world).filter((why) => why.endsWith(': prepared'))
+  const prepared = () => recordedReasons(world).filter((reason) => reason.code === 'remove.started')
   expect(prepared()).toEqual([])
   settle(world, world.live, ({ members }) => members.length === few - ofOneRack.length, 60_000)
   expect(prepared()).toHaveLength(1)
-  const removed = nth(prepared(), 0).replace(' removed: prepared', '').split(', ')
+  const removed = recordOf(nth(world.live, 0)).banned.map(({ name }) => name)
   expect(removed.sort()).toEqual(ofOneRack.map(({ name }) => name).sort())
 })

@@ -12,6 +12,7 @@ import {
   recordOf,
   ringOf,
   settle,
+  recordedReasons,
 } from './ring-story.js'
 
 /** Nodes with a keyspace, and settings in their record; of eight two to a rack, or all in one. */
@@ -36,9 +37,10 @@ function configured(
 
 const replacing = { autoReplace: 'true', autoReplaceAfter: '300', autoRebalance: 'false' }
 
-function prepares(world: World): string[] {
-  const why = tales(world, 'ring.changed').flatMap(({ event }) => event.why)
-  return [...new Set(why.filter((said) => said.endsWith(': prepared')))]
+function prepares(world: World) {
+  return recordedReasons(world).filter(
+    (reason) => 'start' in reason && reason.start === 'streaming',
+  )
 }
 
 describe('with autoReplace, nodes that are down for longer than its time-out', () => {
@@ -50,9 +52,8 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     world.run(290_000)
     expect(prepares(world)).toEqual([])
     settle(world, live(), ({ members }) => members.length === 6, 60_000)
-    const [only = '', ...more] = prepares(world)
-    expect(only).toMatch(/^(n1, n5|n5, n1) removed: prepared$/)
-    expect(more).toEqual([])
+    const nodes = expect.arrayContaining(['n1', 'n5'])
+    expect(prepares(world)).toMatchObject([{ code: 'remove.started', nodes }])
     world.run(60_000)
     expect(new Set(tales(world, 'ring.changed').map(({ event }) => event.epoch)).size).toBe(
       epochOf(nth(live(), 0)),
@@ -152,7 +153,7 @@ describe('after leaves the ring is levelled by itself', () => {
     world.run(25_000)
     expect(epochOf(nth(stay, 0))).toBe(before)
     settle(world, stay, ({ epoch }) => epoch >= before + 3, 60_000)
-    expect(prepares(world).filter((why) => why.includes('token moves'))).toHaveLength(1)
+    expect(prepares(world).filter(({ code }) => code === 'rebalance.started')).toHaveLength(1)
     const after = epochOf(nth(stay, 0))
     world.run(60_000)
     expect(epochOf(nth(stay, 0))).toBe(after)

@@ -6,6 +6,8 @@ import type { RecordMember, RingRecord } from '../../src/cluster/record/record.j
 import { network } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World, type WorldOptions } from '../../simulations/world.js'
+import type { Reason } from '../../src/cluster/record/reason.js'
+import { tales } from './story.js'
 
 export interface Founded {
   readonly world: World
@@ -95,4 +97,14 @@ export function part(world: World, side: readonly VirtualHost[]): void {
 
 export function heal(world: World): void {
   world.network.passes = () => true
+}
+
+/** The reasons of all records after the first, in the order of their epochs. */
+export function recordedReasons(world: World): Reason[] {
+  const byEpoch = new Map(
+    tales(world, 'ring.changed').map(({ event }) => [event.epoch, event.reasons]),
+  )
+  return [...byEpoch]
+    .sort(([a], [b]) => a - b)
+    .flatMap(([epoch, reasons]) => (epoch > 1 ? reasons : []))
 }

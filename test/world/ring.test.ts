@@ -5,6 +5,7 @@ import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
 import { nth, tales } from './story.js'
+import { describeReason } from '../../src/cluster/record/reason-text.js'
 import {
   epochOf,
   founded,
@@ -17,6 +18,7 @@ import {
   recordOf,
   ringOf,
   settle,
+  recordedReasons,
 } from './ring-story.js'
 
 describe('a join', () => {
@@ -26,11 +28,10 @@ describe('a join', () => {
     joiner(world, 'n4')
     const took = settle(world, world.hosts, ({ members }) => members.length === 4)
     expect(took).toBeLessThan(5000)
-    const why = tales(world, 'ring.changed').map(({ event }) => event.why.join())
-    expect([...new Set(why)].slice(-3)).toEqual([
-      'n4 joins with 16 tokens: prepared',
-      'join n4: the new copies are read',
-      'join n4: done',
+    expect(recordedReasons(world).slice(-3)).toMatchObject([
+      { code: 'join.started', node: 'n4', tokens: 16, start: 'streaming' },
+      { code: 'move.reading-new', nodes: ['n4'] },
+      { code: 'move.completed', nodes: ['n4'] },
     ])
   })
 
@@ -76,8 +77,8 @@ describe('a join', () => {
     expect(asked).toBeDefined()
     world.run(20_000)
     expect(membersIn(recordOf(fourth))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
-    expect(ringOf(nth(hosts, 0)).holds.map(({ why }) => why)).toEqual([
-      'waits for n4 to copy its ranges',
+    expect(ringOf(nth(hosts, 0)).holds).toMatchObject([
+      { reason: { code: 'wait.streaming', nodes: ['n4'] } },
     ])
     const { move, tasks } = nth(tales(world, 'ring.copy'), 0).event
     const isOfShop = (label: string): boolean => label.startsWith('shop@')
@@ -144,7 +145,13 @@ describe('leaving', () => {
     const argv = ['murmur', 'decommission', 'n3', '--force']
     expect(tales(world, 'command.refused').map(({ event }) => event)).toMatchObject([
       {
-        reason: 'the keyspace shop keeps 3 copies in dc1, 2 nodes would be left',
+        reason: describeReason({
+          code: 'leave.too-few-nodes',
+          keyspace: 'shop',
+          dc: 'dc1',
+          replicas: 3,
+          left: 2,
+        }),
         steps: [{ do: 'mend' }, { do: 'run', argv }],
       },
     ])
@@ -391,7 +398,7 @@ describe('who a node says that it is', () => {
     const told = tales(world, 'ring.refused').map(({ by, event }) => `${by}: ${event.reason}`)
     expect([...new Set(told)].sort()).toEqual([
       'n4: 0 members of the ring are called n9',
-      'n5: n5 is in dc1 other, n3 was in dc1 rack1',
+      `n5: ${describeReason({ code: 'replace.wrong-location', node: 'n3', dc: 'dc1', rack: 'rack1', by: 'n5', byDc: 'dc1', byRack: 'other' })}`,
     ])
     expect(hosts.slice(0, 2).map(epochOf)).toEqual([1, 1])
   })

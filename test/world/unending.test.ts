@@ -87,7 +87,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       const isAway = (hostId: string): boolean => hostId === n5.hostId
       expect(preview(current, wish, n1.hostId, isAway)).toEqual({
         kind: 'waits',
-        why: 'n5 is down, and has a part in it',
+        reason: { code: 'wait.nodes-down', nodes: ['n5'] },
         ...advise(...recoverySteps(current.record, [n5.hostId])),
       })
       intend(world, n1, wish)
@@ -95,7 +95,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       expect(begun(world)).toEqual([])
       expect(ringOf(n1).holds).toMatchObject([
         {
-          why: 'n5 is down, and has a part in it',
+          reason: { code: 'wait.nodes-down', nodes: ['n5'] },
           next: expect.stringMatching(/murmur remove n5/),
         },
       ])
@@ -126,17 +126,17 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     world.start(n4, world.seedsOf(n4))
     world.run(SEEN)
     const wish = { kind: 'alter', name: 'shop', replication: network({ dc1: 1 }) } as const
-    const why = 'n4 cannot rely on its disk, and has a part in it'
+    const reason = { code: 'wait.unusable-disks', nodes: ['n4'] }
     const isMute = (hostId: string): boolean =>
       ringOf(n1).peers.some((peer) => peer.hostId === hostId && !peer.votes)
     const current = known(n1.node?.record, 'a record')
     const seen = preview(current, wish, n1.hostId, () => false, isMute)
     const steps = [{ do: 'run', argv: ['murmur', 'doctor'] }]
-    expect(seen).toMatchObject({ kind: 'waits', why, steps })
+    expect(seen).toMatchObject({ kind: 'waits', reason, steps })
     intend(world, n1, wish)
     world.run(20_000)
     expect(begun(world)).toEqual([])
-    expect(ringOf(n1).holds).toMatchObject([{ why, steps, missing: [n4.hostId] }])
+    expect(ringOf(n1).holds).toMatchObject([{ reason, steps, missing: [n4.hostId] }])
   })
 
   test.each([
@@ -272,7 +272,7 @@ describe('of ranges that it alone is read from a newcomer is not passed over', (
     expect(recordOf(n1).moves).toMatchObject([{ kind: 'join', stage: 'back' }])
     expect(ringOf(n1).holds).toContainEqual(
       expect.objectContaining({
-        why: 'waits for n2 to apply epoch 5',
+        reason: { code: 'wait.epoch', nodes: ['n2'], epoch: 5 },
         next: expect.stringMatching(/^Start n2 again.*`murmur remove n2 --accept-data-loss`/),
       }),
     )
@@ -379,7 +379,7 @@ test('a decommission that would freeze the ring waits, until the dead voter is r
   intend(world, n2, leave(n2))
   world.run(10_000)
   expect(ringOf(n1).holds).toMatchObject([
-    { why: 'n3 is down, and too few voters would be left', missing: [n3.hostId] },
+    { reason: { code: 'wait.voter-quorum', nodes: ['n3'], areDown: true }, missing: [n3.hostId] },
   ])
   intend(world, n1, remove(n3))
   settle(world, [n1], (record) => membersIn(record).join() === 'n1')

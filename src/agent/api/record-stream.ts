@@ -16,6 +16,12 @@ import type { RingView } from '../../cluster/reports/ring-view.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Journal } from '../events/journal.js'
 import { Listeners } from './listeners.js'
+import {
+  describeReasons,
+  readReasons,
+  reasonFields,
+  reasonsJson,
+} from '../../cluster/record/record-reasons.js'
 
 /** The last record that a watcher has. In its stead a number is the first epoch that it wants. */
 interface WatchPlace {
@@ -115,24 +121,19 @@ function recordText(sealed: EncodedRecord): string {
 }
 
 /** The intents that a record decides. It gives the reasons of those that it refuses in the same order. */
-function decidedIn({ epoch, settled, why }: RingRecord) {
-  const reasons = { refused: reasonsOf('refused', why), void: reasonsOf('void', why) }
-  return settled
-    .filter((each) => each.epoch === epoch)
+function decidedIn(record: RingRecord) {
+  const unused = readReasons(record).filter(({ outcome }) => outcome !== 'done')
+  return record.settled
+    .filter(({ epoch }) => epoch === record.epoch)
     .map(({ id, outcome }) => {
-      const reason = outcome === 'done' ? undefined : reasons[outcome].shift()
-      return { id, outcome, why: reason ?? null }
+      const read = outcome === 'done' ? undefined : unused.shift()
+      return { id, outcome, why: read?.text ?? null, ...reasonFields(read?.reason) }
     })
-}
-
-function reasonsOf(outcome: string, why: readonly string[]): string[] {
-  const start = `${outcome}: `
-  return why.flatMap((each) => (each.startsWith(start) ? [each.slice(start.length)] : []))
 }
 
 /** A record as JSON; tokens are counted, /v1/ring has them. */
 function recordOf({ record, digest }: EncodedRecord) {
-  const { epoch, parent, generation, features, why, committee, locks } = record
+  const { epoch, parent, generation, features, committee, locks } = record
   return {
     epoch,
     digest,
@@ -140,7 +141,8 @@ function recordOf({ record, digest }: EncodedRecord) {
     clusterId: clusterIdOf(record, digest),
     generation,
     features,
-    why,
+    why: describeReasons(record),
+    reasons: reasonsJson(record),
     decided: decidedIn(record),
     committee,
     locks,

@@ -32,6 +32,7 @@ import type { RingSettings } from '../ring-settings.js'
 import { Founding } from './founding.js'
 import { Learner, TOO_OLD } from './learner.js'
 import { RecordLog } from './log.js'
+import { describeReasons, readReasons } from '../record/record-reasons.js'
 
 interface ChainOptions {
   readonly self: HostId
@@ -412,8 +413,15 @@ export class Chain {
       this.outbox.event({ kind: 'ring.founded', clusterId: first.digest, members })
     }
     for (const { record, digest } of records) {
-      const { epoch, why, config } = record
-      this.outbox.event({ kind: 'ring.changed', epoch, digest, why })
+      const { epoch, config } = record
+      const reasons = readReasons(record).flatMap(({ reason }) => reason ?? [])
+      this.outbox.event({
+        kind: 'ring.changed',
+        epoch,
+        digest,
+        why: describeReasons(record),
+        reasons,
+      })
       const names = ownChanges(before, config)
       before = config
       if (names.length > 0) this.outbox.event({ kind: 'ring.configured', epoch, names })

@@ -3,7 +3,6 @@
  * would come of it, what it would wait for, who would own how much, and who would copy what from whom.
  */
 import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
-import { listed } from '../../base/listed.js'
 import type { HostId } from '../../gossip/identity.js'
 import { ownershipOf } from '../../ring/ownership.js'
 import { placed, type Placement } from '../../ring/placement.js'
@@ -24,8 +23,8 @@ import {
   hasVote,
   majority,
   memberOf,
+  listNames,
   nameIn,
-  namesIn,
   type Move,
   type RecordKeyspace,
   type RecordMember,
@@ -33,14 +32,25 @@ import {
   votersOf,
 } from '../record/record.js'
 import { recoverySteps } from '../recovery-advice.js'
+import type { Reason } from '../record/reason.js'
+import { describeWait } from '../plan/waiting.js'
 
 type IsAway = (hostId: HostId) => boolean
 
 export type Preview =
   /** The record that the change would lead to. */
-  | { readonly kind: 'done'; readonly record: RingRecord; readonly why: string }
+  | {
+      readonly kind: 'done'
+      readonly record: RingRecord
+      readonly why: string
+      readonly reason: Reason
+    }
   /** The advice is what an operator can do; absent: the change begins by itself in time. */
-  | (Partial<Advice> & { readonly kind: 'waits'; readonly why: string })
+  | (Partial<Advice> & {
+      readonly kind: 'waits'
+      readonly why: string
+      readonly reason?: Blocked['reason']
+    })
   | Exclude<RequestVerdict, { kind: 'done' | 'waits' }>
 
 /**
@@ -61,20 +71,22 @@ export function preview(
   const [stranded] = strandedIn(current.record, next, isAway, isMute)
   if (stranded !== undefined) return waiting(stranded)
   const taken = next.kind === 'next' ? next.taken : []
-  const said: string[] = []
+  const verdicts: Extract<RequestVerdict, { kind: 'done' }>[] = []
   for (const { id } of asked) {
     const verdict = taken.find(({ intent }) => intent.id === id)?.verdict
     if (verdict !== undefined && verdict.kind !== 'done') return verdict
-    if (verdict !== undefined) said.push(verdict.why)
+    if (verdict !== undefined) verdicts.push(verdict)
   }
-  if (next.kind === 'nothing' || said.length === 0)
+  const last = verdicts.at(-1)
+  if (next.kind === 'nothing' || last === undefined)
     return waiting(next.blocked.find(({ id }) => asked.some((intent) => intent.id === id)))
-  return { kind: 'done', record: next.record, why: said.join('; ') }
+  const why = verdicts.map((each) => each.why).join('; ')
+  return { kind: 'done', record: next.record, why, reason: last.reason }
 }
 
 function waiting(blocked: Blocked | undefined): Preview {
-  const { why = 'other changes come first', steps = [] } = blocked ?? {}
-  return { kind: 'waits', why, ...(steps.length > 0 && advise(...steps)) }
+  const { why = 'other changes are queued before it', reason, steps = [] } = blocked ?? {}
+  return { kind: 'waits', why, reason, ...(steps.length > 0 && advise(...steps)) }
 }
 
 /**
@@ -157,11 +169,14 @@ function changesThatFreeze(
     // A ring that is frozen already says so itself.
     if (missing.length === 0 || lacking(votersOf(record)).length > 0) return []
     const down = missing.filter(isAway)
-    const names = listed(missing.map((hostId) => nameIn(planned.record, hostId)))
-    const are = missing.length === 1 ? 'is down' : 'are down'
-    const why = `${names} ${down.length === missing.length ? are : 'cannot vote'}, and too few voters would be left`
+    const nodes = listNames(planned.record, missing)
+    const reason = {
+      code: 'wait.voter-quorum',
+      nodes,
+      areDown: down.length === missing.length,
+    } as const
     const advice = down.length === 0 ? SEE_DISK : whatToDo(record, down, planned.record)
-    return [{ id, why, missing, ...advice }]
+    return [{ id, why: describeWait(reason), reason, missing, ...advice }]
   })
 }
 
@@ -203,13 +218,12 @@ function movesThatCannotEnd(
     if (missing.length === 0) return []
     const mute = missing.filter((hostId) => !isAway(hostId))
     const isMuted = mute.length > 0
-    const hindering = isMuted ? mute : missing
-    const [is, has, disk] =
-      hindering.length === 1 ? ['is', 'has', 'its disk'] : ['are', 'have', 'their disks']
-    const what = isMuted ? `cannot rely on ${disk}` : `${is} down`
-    const why = `${namesIn(planned.record, hindering)} ${what}, and ${has} a part in it`
+    const reason = {
+      code: isMuted ? 'wait.unusable-disks' : 'wait.nodes-down',
+      nodes: listNames(planned.record, isMuted ? mute : missing),
+    } as const
     const advice = isMuted ? SEE_DISK : whatToDo(record, missing, planned.record)
-    return [{ id: move.id, why, missing, ...advice }]
+    return [{ id: move.id, why: describeWait(reason), reason, missing, ...advice }]
   })
 }
 
@@ -222,7 +236,7 @@ export function withAdvice(hold: Blocked, record: RingRecord, isAway: IsAway): B
 }
 
 /** A full disk and an old copy need different steps. */
-const SEE_DISK = advise(command('to see what to do about that', 'doctor'))
+const SEE_DISK = advise(command('for the cause and the fix', 'doctor'))
 
 /** The advice about absent nodes. A newcomer of the change itself is no member: it can only start again. */
 function whatToDo(record: RingRecord, missing: readonly HostId[], by: RingRecord): Advice {

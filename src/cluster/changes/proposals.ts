@@ -49,6 +49,7 @@ import type { RingOutbox } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import { isSendable, type Accepted, type Ballot, type ChainBody } from './message.js'
 import { outranks, questionOf, sameBallot, type RingVoter } from './voter.js'
+import { describeReasons } from '../record/record-reasons.js'
 
 interface Parts {
   readonly outbox: RingOutbox
@@ -433,7 +434,8 @@ export class Proposals {
     const proposal = { value: made.bytes, inputs }
     this.proposed = contestable(inputs.intents, next).map(({ id }) => id)
     const { round } = this.parts.proposer.begin(proposal, voters, this.patience(now))
-    const { epoch, why } = next.record
+    const { epoch } = next.record
+    const why = describeReasons(next.record)
     this.parts.outbox.event({ kind: 'ring.proposed', epoch, round, why })
   }
 

@@ -16,14 +16,8 @@ import { movement } from '../plan/membership.js'
 import { refused, type Refusal } from '../plan/step.js'
 import { digestHex } from '../record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../record/record-bytes.js'
-import {
-  clusterIdOf,
-  majority,
-  namesIn,
-  shortWhy,
-  votersOf,
-  type RingRecord,
-} from '../record/record.js'
+import { clusterIdOf, listNames, majority, votersOf, type RingRecord } from '../record/record.js'
+import { withReasons } from '../record/record-reasons.js'
 
 type Recovery =
   | { readonly kind: 'recovered'; readonly sealed: EncodedRecord; readonly lost: readonly HostId[] }
@@ -70,7 +64,7 @@ function recordWithout(
   const left = withState(still, lost, 'lost')
   // Lost lock voters may still run and grant locks among themselves: the survivors begin with none.
   const { record } = still.locks === null ? { record: left } : seatedAnew(left, epoch, held.digest)
-  return {
+  const recovered = {
     ...record,
     epoch,
     parent: held.digest,
@@ -80,8 +74,9 @@ function recordWithout(
     committee: still.committee.filter((hostId) => !lost.includes(hostId)),
     // Earlier intents are void: a lost majority may have decided them in records that are lost too.
     horizon: epoch,
-    why: [shortWhy(still, `recovered without ${namesIn(still, lost)}`)],
   }
+  const reason = { code: 'cluster.recovered', lost: listNames(still, lost) } as const
+  return withReasons(recovered, [{ outcome: 'done', reason }])
 }
 
 function problemWith(record: RingRecord, survivors: readonly HostId[]): Recovery | undefined {

@@ -15,11 +15,12 @@ import {
   type RingRecord,
   majority,
   memberOf,
-  namesIn,
+  listNames,
   type LockVoters,
 } from '../record/record.js'
 import { done, noEffect, waits, type RequestVerdict, type Acks, type PlanStep } from './step.js'
 import { hasFeature } from '../record/features.js'
+import type { Reason } from '../record/reason.js'
 
 /** In a cluster of at most this many members all vote: more would make a ballot slow. */
 export const ALL_VOTE = 50
@@ -55,10 +56,11 @@ export function judgeReplaceVoters(
   seed: string,
 ): RequestVerdict {
   const sitting = hostIds.filter((hostId) => record.committee.includes(hostId))
-  if (sitting.length === 0) return noEffect('none of them sits in the committee')
+  if (sitting.length === 0) return noEffect({ code: 'ring-voters.not-voters' })
   const next = seated(record, seed, sitting)
-  if (next.committee.length < record.committee.length) return waits('nobody can take the seats')
-  return done(next, `${sitting.length} seats of the committee given to others`)
+  if (next.committee.length < record.committee.length)
+    return waits({ code: 'wait.no-voter-candidates' })
+  return done(next, { code: 'ring-voters.replaced', count: sitting.length })
 }
 
 /**
@@ -110,7 +112,7 @@ export function rankHash(hostId: HostId, seed: string): number {
 // ---- The voters of the locks ----
 
 /**
- * The record with its lock voters, and a sentence where others are seated.
+ * The step that changes the lock voters, or undefined if they stay the same.
  *
  * @param epoch that the record will have
  * @param seed the digest of its parent
@@ -121,10 +123,10 @@ export function withLockVoters(
   epoch: number,
   seed: string,
   acks?: Pick<Acks, 'copied'>,
-): PlanStep {
+): PlanStep | undefined {
   const { locks } = record
   const all = eligible(record)
-  if (!hasFeature(record.features, 'locks') || all.length === 0) return { record, why: '' }
+  if (!hasFeature(record.features, 'locks') || all.length === 0) return undefined
   const old = oldLocksOf(record)
   const isOld = (hostId: HostId): boolean =>
     old !== undefined && isNeededForLocks(record, hostId) && acks?.copied(old, hostId) === true
@@ -133,12 +135,13 @@ export function withLockVoters(
   if (locks === null || isLost(locks, (hostId) => isGone(record, hostId)))
     return seatedAnew(record, epoch, seed, able)
   if (isLost(locks, (hostId) => isGone(record, hostId) || isOld(hostId)))
-    return seatedAnew(record, epoch, seed, able, 'have old disks')
-  if (locks.before.length > 0) return { record, why: '' }
+    return seatedAnew(record, epoch, seed, able, 'stale-disks')
+  if (locks.before.length > 0) return undefined
   const voters = seatsOf(record, able, locks.voters, seed)
-  if (voters.join() === locks.voters.join()) return { record, why: '' }
+  if (voters.join() === locks.voters.join()) return undefined
   const next = { ...locks, since: epoch, voters, before: locks.voters }
-  return { record: { ...record, locks: next }, why: goTo(record, voters) }
+  const reason = { code: 'lock-voters.changing', voters: listNames(record, voters) } as const
+  return { record: { ...record, locks: next }, reason }
 }
 
 /** Seats voters whose registers begin empty: the first ones, or after the loss of a majority. */
@@ -147,18 +150,18 @@ export function seatedAnew(
   epoch: number,
   seed: string,
   able = eligible(record),
-  fate = 'are gone',
+  cause: 'removed' | 'stale-disks' = 'removed',
 ): PlanStep {
   const { locks } = record
   const voters = seatsOf(record, able, locks?.voters ?? [], seed)
   const resets = locks === null ? 0 : locks.resets + 1
   const next = { since: epoch, voters, before: [], began: epoch, resets }
-  const names = namesIn(record, voters)
-  const why =
+  const names = listNames(record, voters)
+  const reason: Reason =
     locks === null
-      ? `the locks are kept by ${names}`
-      : `the locks begin anew with ${names}: most of those who kept them ${fate}`
-  return { record: { ...record, locks: next }, why }
+      ? { code: 'lock-voters.chosen', voters: names }
+      : { code: 'lock-voters.reset', voters: names, cause }
+  return { record: { ...record, locks: next }, reason }
 }
 
 /** The name by which new voters acknowledge their copy of the registers; undefined: none is due. */
@@ -191,8 +194,8 @@ export function handedOver(
   if (locks === null || handover === undefined) return undefined
   const ready = locks.voters.filter((hostId) => copied(handover, hostId))
   if (ready.length < majority(locks.voters.length)) return undefined
-  const why = `${goTo(record, locks.voters)}: done`
-  return { record: { ...record, locks: { ...locks, before: [] } }, why }
+  const reason = { code: 'lock-voters.changed', voters: listNames(record, locks.voters) } as const
+  return { record: { ...record, locks: { ...locks, before: [] } }, reason }
 }
 
 /** Whether a member is a lock voter, or was one of the committee that is still being copied from. */
@@ -234,8 +237,4 @@ function seatsOf(
   const open = able.filter((member) => !kept.includes(member))
   const taken = kept.length > seats ? fill([], kept, seats, seed) : fill(kept, open, seats, seed)
   return taken.sort()
-}
-
-function goTo(record: RingRecord, voters: readonly HostId[]): string {
-  return `the locks go to ${namesIn(record, voters)}`
 }

@@ -8,8 +8,8 @@ import { canonicalValue, problemOf, isOwn, ownPart } from '../cluster-settings.j
 import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
 import { SETTING_VALUE_BYTES } from '../record/fields.js'
 import { cutShort, type ConfigEntry, type RingRecord } from '../record/record.js'
-import { hasRoom, overfull } from './room.js'
-import { command, done, refused, noEffect, type RequestVerdict } from './step.js'
+import { hasRoom, overfull, RESET_SETTINGS } from './room.js'
+import { command, done, reject, noEffect, type RequestVerdict } from './step.js'
 
 /** Longest name that users give, after `app.`; SETTING_NAME_BYTES has room for both. */
 const NAME_BYTES = 64
@@ -26,19 +26,22 @@ const UNFIT = /[\u0000-\u0020\u007f-\u00a0\ud800-\udfff]/u
 /** A lone surrogate, which UTF-8 cannot encode. */
 const BROKEN = /[\ud800-\udfff]/u
 
-const SETTINGS = command('to see those there are', 'config', 'get')
+const SETTINGS = command('to list the settings', 'config', 'get')
 
 /** @param value '' restores the default */
 export function judgeConfigure(record: RingRecord, name: string, value: string): RequestVerdict {
   if (isOwn(name)) return judgeOwn(record, name, value)
-  const problem = problemOf(name, value)
-  if (problem !== undefined) return refused(problem, SETTINGS)
+  if (problemOf(name, value) !== undefined)
+    return reject({ code: 'setting.invalid', setting: name, value }, SETTINGS)
   const usual = canonicalValue(name, '')
   const wanted = canonicalValue(name, value)
   const held = record.config.find((entry) => entry.name === name)?.value ?? usual
-  if (held === wanted) return noEffect(`${name} is ${wanted} already`)
+  if (held === wanted) return noEffect({ code: 'setting.unchanged', setting: name, value: wanted })
   const config = withEntry(record.config, name, wanted === usual ? '' : wanted)
-  return done({ ...record, config }, `${name} from ${held} to ${wanted}`)
+  return done(
+    { ...record, config },
+    { code: 'setting.changed', setting: name, from: held, to: wanted },
+  )
 }
 
 /** Judges a setting that users name themselves. @param value '' unsets it */
@@ -48,24 +51,25 @@ function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdi
   const held = record.config.find((entry) => entry.name === name)?.value ?? ''
   if (held === value)
     return value === ''
-      ? noEffect(`${name} is not set`, SETTINGS)
-      : noEffect(`${name} is so already`)
+      ? noEffect({ code: 'app-setting.not-set', setting: name }, SETTINGS)
+      : noEffect({ code: 'app-setting.unchanged', setting: name })
   const next = { ...record, config: withEntry(record.config, name, value) }
   const bytes = next.config.reduce((sum, entry) => sum + bytesOf(entry), 0)
   if (bytes > ALL_BYTES)
-    return refused(
-      `settings of your own would take ${bytes} bytes with ${name}, and ${ALL_BYTES} are the most`,
-      'Take those away that nobody needs: `murmur config reset NAME`.',
+    return reject(
+      { code: 'app-setting.total-too-large', setting: name, bytes, limit: ALL_BYTES },
+      RESET_SETTINGS,
     )
   // A proposal carries the pending intents beside the record, with the values in them. However short this value is,
   // the next may be the longest, and even a proposal that refuses it has to fit.
   if (value !== '' && !hasRoom(next, SETTING_VALUE_BYTES))
     return (
       overfull(next) ??
-      refused(`the record of the ring has no room for ${name}`, 'Give it a shorter value.')
+      reject({ code: 'record.full-for-setting', setting: name }, 'Use a shorter value.')
     )
-  const said = value.length <= VALUE_SHOWN ? value : cutShort(record, value, VALUE_SHOWN)
-  return done(next, value === '' ? `${name} is unset` : `${name} is set to ${said}`)
+  if (value === '') return done(next, { code: 'app-setting.unset', setting: name })
+  const shortened = value.length <= VALUE_SHOWN ? value : cutShort(record, value, VALUE_SHOWN)
+  return done(next, { code: 'app-setting.set', setting: name, value: shortened })
 }
 
 /** The settings with one of them changed, in order of name. @param value '' removes the setting */
@@ -81,25 +85,27 @@ function withEntry(
 
 function problemWith(record: RingRecord, name: string, value: string): RequestVerdict | undefined {
   if (!hasFeature(record.features, 'customSettings')) {
-    const why = 'once all its agents are of a murmur that knows such settings'
-    return refused(
-      `${name} needs feature level ${FEATURE_LEVELS.customSettings}, and the ring is at ${record.features}`,
-      command(why, 'config', 'upgrade'),
+    const required = FEATURE_LEVELS.customSettings
+    return reject(
+      { code: 'app-setting.needs-level', setting: name, required, level: record.features },
+      command('once all agents are upgraded', 'config', 'upgrade'),
     )
   }
   const size = utf8Length(ownPart(name))
   if (size < 1 || size > NAME_BYTES || UNFIT.test(name))
-    return refused(
-      `${JSON.stringify(name)} is no name of a setting`,
-      `Give 1 to ${NAME_BYTES} bytes after "app.", without spaces: app.schema.`,
+    return reject(
+      { code: 'app-setting.invalid-name', setting: name },
+      `Use "app." followed by 1 to ${NAME_BYTES} bytes without spaces, such as app.schema.`,
     )
   const bytes = utf8Length(value)
   if (bytes > SETTING_VALUE_BYTES)
-    return refused(
-      `the value of ${name} has ${bytes} bytes, and ${SETTING_VALUE_BYTES} are the most`,
-      'Keep it elsewhere, as a row or a file, and set its name here.',
+    return reject(
+      { code: 'app-setting.too-large', setting: name, bytes, limit: SETTING_VALUE_BYTES },
+      'Store the value in a row or a file, and put a reference to it in the setting.',
     )
-  return BROKEN.test(value) ? refused(`the value of ${name} is no text`, 'Give UTF-8.') : undefined
+  return BROKEN.test(value)
+    ? reject({ code: 'app-setting.invalid-value', setting: name }, 'Use valid UTF-8.')
+    : undefined
 }
 
 function bytesOf({ name, value }: ConfigEntry): number {

@@ -9,10 +9,10 @@ import {
 import { hasFeature } from '../record/features.js'
 import type { RingRecord } from '../record/record.js'
 import { clash, isEmptied } from './footprint.js'
-import { begin, describe, distinct, lostBy } from './stages.js'
+import { begin, distinct, lostBy, moveValues } from './stages.js'
 import { changesOf, ringOf } from './layout.js'
 import { movement } from './membership.js'
-import { command, done, refused, noEffect, waits, type RequestVerdict } from './step.js'
+import { command, done, reject, noEffect, waits, type RequestVerdict } from './step.js'
 
 /** The planner compares every range in each replication, so its work grows with the keyspaces. */
 const KEYSPACES_MAX = 256
@@ -25,20 +25,24 @@ export function judgeCreate(
   const there = record.keyspaces.find((keyspace) => keyspace.name === name)
   if (there !== undefined) {
     const same = describeReplication(there.replication) === describeReplication(replication)
-    if (same) return noEffect(`the keyspace ${name} exists already`)
-    return refused(
-      `the keyspace ${name} exists with ${describeReplication(there.replication)}`,
-      keyspaceCommand('to change that', 'alter', name, replication),
-      'Or take another name',
+    if (same) return noEffect({ code: 'keyspace.exists', keyspace: name })
+    return reject(
+      {
+        code: 'keyspace.conflict',
+        keyspace: name,
+        replication: describeReplication(there.replication),
+      },
+      keyspaceCommand('to change its replication', 'alter', name, replication),
+      'Or choose another name',
     )
   }
   if (record.keyspaces.length >= KEYSPACES_MAX)
-    return refused(`there are ${KEYSPACES_MAX} keyspaces already`, 'Drop one first.')
+    return reject({ code: 'keyspace.limit', limit: KEYSPACES_MAX }, 'Drop a keyspace first.')
   const unknown = unknownDatacenter(record, replication)
   if (unknown !== undefined) return unknown
   const moves = record.moves.map((move) => changesOf(record, move))
   if (clash(ringOf(record), [replication], moves) !== undefined)
-    return waits('movements under way would share ranges of it', record.moves[0]?.id)
+    return waits({ code: 'wait.overlapping-keyspace' }, record.moves[0]?.id)
   const created = { name, replication, born: record.epoch + 1 }
   const keyspaces = [...record.keyspaces, created]
   keyspaces.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -46,11 +50,15 @@ export function judgeCreate(
   // With one or two copies, the barriers of a removal would wait for the very node that it removes.
   const held = record.moves.find((move) => lostBy(next, move).length > 0)
   if (held !== undefined && hasFeature(record.features, 'noWaitForDeadNodes'))
-    return waits(`${describe(record, held)} is under way, and it would have no majority`, held.id)
+    return waits({ code: 'wait.keyspace-without-quorum', move: moveValues(record, held) }, held.id)
   const last = record.moves.find((move) => isEmptied(record, move, created))
   if (last !== undefined && hasFeature(record.features, 'lastReplicaProtection'))
-    return waits(`${describe(record, last)} is under way, and no other node would keep it`, last.id)
-  return done(next, `keyspace ${name} with ${describeReplication(replication)}`)
+    return waits({ code: 'wait.keyspace-without-replica', move: moveValues(record, last) }, last.id)
+  return done(next, {
+    code: 'keyspace.created',
+    keyspace: name,
+    replication: describeReplication(replication),
+  })
 }
 
 /** Changes the replication by a movement: new replicas copy their ranges before reads go to them. */
@@ -62,31 +70,40 @@ export function judgeAlter(
 ): RequestVerdict {
   const there = record.keyspaces.find((keyspace) => keyspace.name === name)
   if (there === undefined)
-    return refused(
-      `there is no keyspace ${name}`,
-      keyspaceCommand('to make one', 'create', name, replication),
+    return reject(
+      { code: 'keyspace.not-found', keyspace: name },
+      keyspaceCommand('to create it', 'create', name, replication),
     )
-  const [before, after] = [there.replication, replication].map(describeReplication)
-  if (before === after) {
+  const from = describeReplication(there.replication)
+  const to = describeReplication(replication)
+  if (from === to) {
     const move = record.moves.find(({ alters }) => alters?.name === name)
-    if (move === undefined) return noEffect(`the keyspace ${name} is kept so already`)
-    const why = `the keyspace ${name} is kept so until the change under way has ended`
-    return noEffect(why, command('to undo that change', 'cancel', move.id))
+    if (move === undefined) return noEffect({ code: 'keyspace.unchanged', keyspace: name })
+    return noEffect(
+      { code: 'keyspace.being-altered', keyspace: name },
+      command('to roll that change back', 'cancel', move.id),
+    )
   }
   const unknown = unknownDatacenter(record, replication)
   if (unknown !== undefined) return unknown
   const move = { ...movement(record, id, 'alter', []), alters: { ...there, replication } }
-  return begin(record, move, `keyspace ${name} from ${before ?? ''} to ${after ?? ''}`)
+  return begin(record, move, (start) => ({
+    code: 'alter.started',
+    keyspace: name,
+    from,
+    to,
+    start,
+  }))
 }
 
 export function judgeDrop(record: RingRecord, name: string): RequestVerdict {
   const keyspaces = record.keyspaces.filter((keyspace) => keyspace.name !== name)
   if (keyspaces.length === record.keyspaces.length)
     return noEffect(
-      `there is no keyspace ${name}`,
-      command('to see those there are', 'keyspace', 'list'),
+      { code: 'keyspace.not-found', keyspace: name },
+      command('to list the keyspaces', 'keyspace', 'list'),
     )
-  return done({ ...record, keyspaces }, `keyspace ${name} dropped`)
+  return done({ ...record, keyspaces }, { code: 'keyspace.dropped', keyspace: name })
 }
 
 function keyspaceCommand(
@@ -102,5 +119,8 @@ function unknownDatacenter(record: RingRecord, wanted: Replication): RequestVerd
   const there = distinct(record.members.map(({ dc }) => dc))
   const [dc] = factorsOf(wanted).find(([dc]) => dc !== '' && !there.includes(dc)) ?? []
   if (dc === undefined) return undefined
-  return refused(`no node is in ${dc}`, `Name one of ${there.join(', ')}.`)
+  return reject(
+    { code: 'keyspace.unknown-dc', dc },
+    `Use an existing datacenter: ${there.join(', ')}.`,
+  )
 }

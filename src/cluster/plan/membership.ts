@@ -8,8 +8,8 @@ import {
   bannedIn,
   memberOf,
   type Move,
+  listNames,
   nameIn,
-  namesIn,
   type RecordMember,
   type RingRecord,
   votersOf,
@@ -17,10 +17,10 @@ import {
 import { calledIn, joiningAnew } from '../recovery-advice.js'
 import {
   begin,
-  describe,
   distinct,
   emptiedBy,
   isIrrevocable,
+  moveValues,
   newcomersOf,
   withMember,
   withoutMove,
@@ -29,7 +29,9 @@ import {
 import { allocationOf, changesOf, copiesOf, ringAfter, ringMember, ringOf } from './layout.js'
 import { crowded } from './room.js'
 import { hasFeature } from '../record/features.js'
-import { command, done, HOW_FAR, noEffect, refused, type RequestVerdict, waits } from './step.js'
+import { command, done, HOW_FAR, noEffect, reject, type RequestVerdict, waits } from './step.js'
+import { msg, setting } from '../../base/message.js'
+import type { Reason } from '../record/reason.js'
 
 /** @param seed the digest of the parent record */
 export function judgeJoin(
@@ -45,7 +47,12 @@ export function judgeJoin(
   const tokens = allocated(record, member, who.tokens, seed)
   const holding = { hostId: who.hostId, tokens }
   const move = { ...movement(record, id, 'join', [who.hostId]), tokens: [holding] }
-  return begin(grown, move, `${who.name} joins with ${tokens.length} tokens`)
+  return begin(grown, move, (start) => ({
+    code: 'join.started',
+    node: who.name,
+    tokens: tokens.length,
+    start,
+  }))
 }
 
 export function judgeLeave(
@@ -55,30 +62,40 @@ export function judgeLeave(
   force: boolean,
 ): RequestVerdict {
   const member = memberOf(record, hostId)
-  if (member === undefined) return noEffect(`${nameIn(record, hostId)} is no member`)
-  if (member.state === 'lost') return noEffect(`${member.name} was given up already`)
-  if (member.state === 'leaving') return noEffect(`${member.name} is leaving already`, HOW_FAR)
-  if (member.state === 'joining') {
-    return refused(`${member.name} is still joining`, undoing(record, hostId))
-  }
-  if (votersOf(record).length === 1 || standing(record, [hostId]) === 0) {
-    return refused(`${member.name} is the last node`, 'Stop it instead; its data stays.')
-  }
+  const node = nameIn(record, hostId)
+  if (member === undefined) return noEffect({ code: 'node.not-member', node })
+  if (member.state === 'lost') return noEffect({ code: 'node.already-lost', node })
+  if (member.state === 'leaving') return noEffect({ code: 'node.already-leaving', node }, HOW_FAR)
+  if (member.state === 'joining')
+    return reject({ code: 'node.still-joining', node }, undoing(record, hostId))
+  if (votersOf(record).length === 1 || standing(record, [hostId]) === 0)
+    return reject(
+      { code: 'leave.last-node', node },
+      'Stop its agent instead, which keeps its data.',
+    )
   const move = movement(record, id, 'leave', [hostId])
-  const short = force ? undefined : shortage(record, [hostId])
+  const short = force ? undefined : findShortage(record, hostId)
   if (short !== undefined) {
-    const why = 'or, if fewer copies of some ranges are enough'
-    const anyway = command(why, 'decommission', calledIn(record, member), '--force')
-    return refused(short, ...(emptiedBy(record, move)?.steps ?? ['Add a node first', anyway]))
+    const [remedy, cost] =
+      short.code === 'leave.too-few-racks'
+        ? [`Add another node to rack ${member.rack} first`, 'several replicas in one rack']
+        : ['Add a node first', 'fewer replicas']
+    const anyway = command(
+      `or, to accept ${cost}`,
+      'decommission',
+      calledIn(record, member),
+      '--force',
+    )
+    return reject(short, ...(emptiedBy(record, move)?.steps ?? [remedy, anyway]))
   }
   const leaving = withState(record, [hostId], 'leaving')
-  return begin(leaving, move, `${member.name} leaves`)
+  return begin(leaving, move, (start) => ({ code: 'leave.started', node, start }))
 }
 
 /** The next step for an operator who wants to be rid of a joining node. */
 function undoing({ moves }: RingRecord, hostId: HostId): AdvisedStep {
   const join = moves.find((move) => newcomersOf(move).includes(hostId))
-  return command('to undo that', 'cancel', join?.id ?? 'ID')
+  return command('to cancel the join', 'cancel', join?.id ?? 'ID')
 }
 
 export function judgeRemove(
@@ -88,22 +105,27 @@ export function judgeRemove(
   loseData: boolean,
 ): RequestVerdict {
   const there = hostIds.filter((hostId) => memberOf(record, hostId) !== undefined)
-  if (there.length === 0) return noEffect('none of them is a member')
+  if (there.length === 0) return noEffect({ code: 'remove.no-members' })
   const joining = there.find((hostId) => memberOf(record, hostId)?.state === 'joining')
   if (joining !== undefined) {
-    const why = `${nameIn(record, joining)} is still joining`
+    const node = nameIn(record, joining)
     if (hasFeature(record.features, 'removalDuringMovement'))
-      return waits(`${why}, which is undone first`)
-    return refused(why, undoing(record, joining))
+      return waits({ code: 'wait.join-rollback', node })
+    return reject({ code: 'node.still-joining', node }, undoing(record, joining))
   }
-  if (standing(record, there) === 0) return refused('nobody would be left', 'Keep one node.')
+  if (standing(record, there) === 0)
+    return reject({ code: 'remove.all-members' }, 'Keep at least one node.')
   // A recovery may wait for these nodes. While nobody reads its copies, it begins again without them.
   const stuck = record.moves.find((move) => move.stage === 'prepare' && isIrrevocable(record, move))
   const isAgain = stuck !== undefined && loseData && there.some((it) => !stuck.nodes.includes(it))
   const nodes = isAgain ? distinct([...stuck.nodes, ...there]) : there
   const move = { ...movement(record, id, 'remove', nodes), loseData }
   const from = isAgain ? withoutMove(record, stuck) : record
-  return begin(from, move, `${namesIn(record, nodes)} removed`)
+  return begin(from, move, (start) => ({
+    code: 'remove.started',
+    nodes: listNames(record, nodes),
+    start,
+  }))
 }
 
 export function judgeReplace(
@@ -113,18 +135,19 @@ export function judgeReplace(
 ): RequestVerdict {
   const { hostId, by, loseData } = wish
   const old = memberOf(record, hostId)
-  if (old === undefined) return noEffect(`${nameIn(record, hostId)} is no member`)
+  if (old === undefined) return noEffect({ code: 'node.not-member', node: nameIn(record, hostId) })
   if (old.state !== 'normal') {
     // What a recovery has given up cannot be cancelled.
-    const anew = 'Start the new agent without --replace, and it joins as a further node.'
-    return refused(
-      `${old.name} is ${old.state}`,
-      old.state === 'lost' ? anew : 'Cancel that first.',
+    const asNewNode = msg`Start the new agent without ${setting('replace')}, so that it joins as a new node.`
+    return reject(
+      { code: 'replace.wrong-state', node: old.name, state: old.state },
+      old.state === 'lost' ? asNewNode : 'Cancel that change first.',
     )
   }
   if (old.dc !== by.dc || old.rack !== by.rack) {
-    return refused(
-      `${by.name} is in ${by.dc} ${by.rack}, ${old.name} was in ${old.dc} ${old.rack}`,
+    const { name: node, dc, rack } = old
+    return reject(
+      { code: 'replace.wrong-location', node, dc, rack, by: by.name, byDc: by.dc, byRack: by.rack },
       'Start the replacement in the same datacenter and rack.',
     )
   }
@@ -132,7 +155,12 @@ export function judgeReplace(
   if (problem !== undefined) return problem
   const grown = withMember(record, { ...newMember(by), weight: old.weight })
   const move = { ...movement(record, id, 'replace', [hostId]), by: by.hostId, loseData }
-  return begin(grown, move, `${by.name} takes the place of ${old.name}`)
+  return begin(grown, move, (start) => ({
+    code: 'replace.started',
+    node: old.name,
+    by: by.name,
+    start,
+  }))
 }
 
 /** Why a newcomer cannot join, if so: found out before tokens are placed, which takes long. */
@@ -144,15 +172,16 @@ export function turnedAway(record: RingRecord, who: Newcomer): RequestVerdict | 
 function unwelcome(record: RingRecord, who: Newcomer): RequestVerdict | undefined {
   const banned = bannedIn(record, who.hostId)
   if (banned !== undefined) {
-    return refused(
-      `${who.name} ${banned.as === 'left' ? 'left' : `was ${banned.as}`} at epoch ${banned.epoch}, and its host id is banned for good`,
+    return reject(
+      { code: 'node.banned', node: who.name, as: banned.as, epoch: banned.epoch },
       ...joiningAnew(who.name),
     )
   }
-  if (memberOf(record, who.hostId) !== undefined) return noEffect(`${who.name} is a member already`)
-  if (who.features < record.features) return refused(tooOld(who.name, who.features, record), NEWER)
+  if (memberOf(record, who.hostId) !== undefined)
+    return noEffect({ code: 'node.already-member', node: who.name })
+  if (who.features < record.features) return rejectTooOld(who.name, who.features, record)
   const comes = record.moves.find(({ by }) => by === who.hostId)
-  return comes && waits(`${who.name} comes in by the movement ${comes.id}`)
+  return comes && waits({ code: 'wait.already-replacing', node: who.name, id: comes.id })
 }
 
 /** The member that a newcomer becomes. Its weight is its tokens by those of an ordinary node. */
@@ -199,48 +228,36 @@ function standing({ members, locks }: RingRecord, without: readonly HostId[]): n
 }
 
 /**
- * What a keyspace would lack without some nodes, as a sentence; undefined for nothing. There would be
- * fewer nodes than copies, or fewer racks than copies and than before. The operator has to confirm
- * either, since nothing shows it afterwards until a second node fails.
+ * Finds a keyspace that would have fewer nodes, or fewer racks, than its replication factor if the
+ * node left. The operator has to confirm either, because nothing shows it until another node fails.
  */
-function shortage(record: RingRecord, without: readonly HostId[]): string | undefined {
-  const before = record.members.filter(({ tokens }) => tokens.length > 0)
-  const after = before.filter(({ hostId }) => !without.includes(hostId))
-  for (const { name, replication } of record.keyspaces) {
+function findShortage(record: RingRecord, leaving: HostId): Reason | undefined {
+  const owners = record.members.filter(({ tokens }) => tokens.length > 0)
+  for (const { name: keyspace, replication } of record.keyspaces) {
     const hasRacks =
       replication.kind === 'network' || !hasFeature(record.features, 'simpleStrategyIgnoresRacks')
-    for (const [dc, copies] of copiesOf(replication)) {
-      const isThere = (member: RecordMember): boolean => dc === '' || member.dc === dc
-      const short = shortageOf(copies, before.filter(isThere), after.filter(isThere), hasRacks)
-      if (short !== undefined)
-        return `the keyspace ${name} keeps ${copies} copies${dc && ` in ${dc}`}, ${short}`
+    for (const [dc, replicas] of copiesOf(replication)) {
+      const before = owners.filter((member) => dc === '' || member.dc === dc)
+      const after = before.filter(({ hostId }) => hostId !== leaving)
+      if (after.length < replicas && after.length < before.length)
+        return { code: 'leave.too-few-nodes', keyspace, dc, replicas, left: after.length }
+      const racks = countRacks(after)
+      if (hasRacks && racks < replicas && racks < countRacks(before))
+        return { code: 'leave.too-few-racks', keyspace, dc, replicas, left: racks }
     }
   }
   return undefined
 }
 
-function shortageOf(
-  copies: number,
-  before: readonly RecordMember[],
-  after: readonly RecordMember[],
-  hasRacks: boolean,
-): string | undefined {
-  if (after.length < copies && after.length < before.length)
-    return `${after.length} nodes would be left`
-  if (!hasRacks) return undefined
-  const racks = (members: readonly RecordMember[]): number =>
-    new Set(members.map(({ dc, rack }) => `${dc}/${rack}`)).size
-  const left = racks(after)
-  return left < copies && left < racks(before) ? `${left} racks would be left` : undefined
+function countRacks(members: readonly RecordMember[]): number {
+  return new Set(members.map(({ dc, rack }) => `${dc}/${rack}`)).size
 }
 
 // ---- Feature levels ----
 
-/** The next step for an operator whose node runs a program too old for the cluster. */
-const NEWER = 'Run a newer murmur there.'
-
-function tooOld(name: string, features: number, record: RingRecord): string {
-  return `${name} understands features up to ${features}, the cluster uses ${record.features}`
+function rejectTooOld(node: string, supported: number, record: RingRecord): RequestVerdict {
+  const reason = { code: 'level.node-too-old', node, supported, level: record.features } as const
+  return reject(reason, `Upgrade murmur on ${node}.`)
 }
 
 /** A member reports the feature level of its program, after an upgrade or a downgrade of that. */
@@ -250,16 +267,20 @@ export function judgeUnderstand(
   features: number,
 ): RequestVerdict {
   const member = memberOf(record, hostId)
-  if (member === undefined) return noEffect(`there is no member ${hostId}`)
-  if (member.features === features) return noEffect(`${member.name} said so already`)
-  if (features < record.features) return refused(tooOld(member.name, features, record), NEWER)
+  if (member === undefined) return noEffect({ code: 'level.not-member', hostId })
+  if (member.features === features)
+    return noEffect({ code: 'level.already-reported', node: member.name })
+  if (features < record.features) return rejectTooOld(member.name, features, record)
   const members = record.members.map((other) => (other === member ? { ...other, features } : other))
-  return done({ ...record, members }, `${member.name} understands features up to ${features}`)
+  return done(
+    { ...record, members },
+    { code: 'level.reported', node: member.name, supported: features },
+  )
 }
 
 export function judgeUpgrade(record: RingRecord, features: number): RequestVerdict {
   if (features <= record.features)
-    return noEffect(`the feature level is ${record.features} already`)
+    return noEffect({ code: 'level.unchanged', level: record.features })
   const old = record.members.find((member) => member.features < features)
   // The level decides what a change of replication copies: it stays until the movement has ended.
   const altering = record.moves.find(({ alters }) => alters !== null)
@@ -267,11 +288,14 @@ export function judgeUpgrade(record: RingRecord, features: number): RequestVerdi
     !hasFeature(record.features, 'refillOnStrategyChange') &&
     hasFeature(features, 'refillOnStrategyChange')
   if (old === undefined && altering !== undefined && isRefilled)
-    return waits(`${describe(record, altering)} is under way`, altering.id)
+    return waits({ code: 'wait.move-in-progress', move: moveValues(record, altering) }, altering.id)
   if (old === undefined)
-    return done({ ...record, features }, `feature level from ${record.features} to ${features}`)
-  return refused(
-    `${old.name} understands features up to ${old.features}, not ${features}`,
-    `Run a newer murmur on ${old.name} first.`,
+    return done(
+      { ...record, features },
+      { code: 'level.raised', from: record.features, to: features },
+    )
+  return reject(
+    { code: 'level.unsupported', node: old.name, supported: old.features, requested: features },
+    `Upgrade murmur on ${old.name} first.`,
   )
 }

@@ -1,5 +1,5 @@
 /** Judges intents to rebalance: one pass of `ring/rebalance.ts` becomes one movement. */
-import { isInVain, NOT_EVENER, searchMoves, type Rebalance } from '../../ring/rebalance.js'
+import { isInVain, searchMoves, type Rebalance } from '../../ring/rebalance.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
 import { hasFeature } from '../record/features.js'
@@ -14,16 +14,27 @@ import { noEffect, waits, type RequestVerdict } from './step.js'
 /** @param bar the most that a node may hold, in thousandths of the mean of its rack */
 export function judgeRebalance(record: RingRecord, id: string, bar: number): RequestVerdict {
   const [first] = record.moves
-  if (first !== undefined) return waits('movements are under way', first.id)
+  if (first !== undefined) return waits({ code: 'wait.moves-in-progress' }, first.id)
   const pass = passOver(record, bar)
-  if (hasFeature(record.features, 'rebalanceMustImprove') && isInVain(pass, ratioOf(bar)))
-    return noEffect(NOT_EVENER)
-  if (pass.moves.length === 0) return noEffect(pass.reason)
+  const target = ratioOf(bar)
+  if (hasFeature(record.features, 'rebalanceMustImprove') && isInVain(pass, target))
+    return noEffect({ code: 'rebalance.no-improvement' })
+  const [from, to] = [roundRatio(pass.before), roundRatio(pass.after)]
+  if (pass.before <= target)
+    return noEffect({ code: 'rebalance.within-target', imbalance: from, target })
+  const values = { moves: pass.moves.length, from, to, isTargetMet: pass.after <= target + 1e-6 }
+  if (values.moves === 0) return noEffect({ code: 'rebalance.no-moves', ...values })
   const tokens = levelledBy(pass)
+  const move = { ...movement(record, id, 'rebalance', []), tokens }
   return (
     crowdedBy(record, tokens) ??
-    begin(record, { ...movement(record, id, 'rebalance', []), tokens }, pass.reason)
+    begin(record, move, (start) => ({ code: 'rebalance.started', ...values, start }))
   )
+}
+
+/** Rounds to the three decimals that a record stores. */
+function roundRatio(ratio: number): number {
+  return Number(ratio.toFixed(3))
 }
 
 /** The last pass over each ring: first the policy weighs it, then the planner makes it a movement. */

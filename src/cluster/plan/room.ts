@@ -7,7 +7,8 @@ import { DEFAULT_TOKENS } from '../../ring/allocate.js'
 import { BYTES_MAX, TOKEN_BYTES } from '../record/fields.js'
 import { sizeOf } from '../record/record-bytes.js'
 import { excessIn, type RecordHolding, type RingRecord } from '../record/record.js'
-import { command, refused, type Refusal } from './step.js'
+import { command, reject, type Rejection } from './step.js'
+import { command as commandText, msg, setting, type MessageText } from '../../base/message.js'
 
 /** Bytes kept free for the inputs that a proposal carries beside the record, and for its reasons. */
 const SPARE = 8 * 1024
@@ -23,21 +24,20 @@ export function acksSize(applied: number, copied: number): number {
   return applied * APPLIED_BYTES + copied * COPIED_BYTES + BESIDE_BYTES
 }
 
-const FEWER = `Start new nodes with fewer --tokens: ${DEFAULT_TOKENS} are the default.`
+const FEWER = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
+
+export const RESET_SETTINGS = msg`Remove unused settings with ${commandText('config reset NAME')}.`
 
 /**
  * Why a record has no room for more tokens, if so. Asked before tokens are placed, which takes long.
  *
  * @param more how many tokens are to be added
  */
-export function crowded(record: RingRecord, more: number): Refusal | undefined {
+export function crowded(record: RingRecord, more: number): Rejection | undefined {
   if (hasRoom(record, more * TOKEN_BYTES)) return undefined
   const { members } = record
   const tokens = members.reduce((sum, member) => sum + member.tokens.length, more)
-  return refused(
-    `a ring of ${members.length} nodes with ${tokens} tokens does not fit into its record`,
-    FEWER,
-  )
+  return reject({ code: 'record.full-for-tokens', nodes: members.length, tokens }, FEWER)
 }
 
 /**
@@ -47,15 +47,12 @@ export function crowded(record: RingRecord, more: number): Refusal | undefined {
 export function crowdedBy(
   record: RingRecord,
   levelled: readonly RecordHolding[],
-): Refusal | undefined {
+): Rejection | undefined {
   // No data moves: the new tokens take the place of the old ones at once.
   if (record.keyspaces.length === 0) return undefined
   const tokens = levelled.reduce((sum, holding) => sum + holding.tokens.length, 0)
   if (hasRoom(record, tokens * TOKEN_BYTES)) return undefined
-  return refused(
-    `a rebalance of ${levelled.length} nodes with ${tokens} tokens does not fit into the record of the ring`,
-    FEWER,
-  )
+  return reject({ code: 'record.full-for-rebalance', nodes: levelled.length, tokens }, FEWER)
 }
 
 /**
@@ -68,32 +65,27 @@ export function crowdedByAcks(
   record: RingRecord,
   parties: number,
   targets: number,
-): Refusal | undefined {
+): Rejection | undefined {
   if (sizeOf(record) + acksSize(parties, targets) <= BYTES_MAX) return undefined
-  const why = `the record of the ring has no room for the answers of the ${parties} nodes that take part`
-  return refused(why, 'Remove nodes first, or their tokens', FEWER)
+  return reject(
+    { code: 'record.full-for-acks', nodes: parties },
+    'Reduce the number of nodes or tokens first',
+    FEWER,
+  )
 }
 
-/** The lists of a record that can be full, in words. */
-const FULL: Partial<Record<keyof RingRecord, string>> = {
-  config: 'settings',
-  banned: 'nodes that left',
-  keyspaces: 'keyspaces',
-  moves: 'movements',
-}
 /** What to do about a list that is full. */
-const LESS: Partial<Record<keyof RingRecord, AdvisedStep | string>> = {
-  config: 'Take settings away that nobody needs: `murmur config reset NAME`.',
-  banned: command('for the ring to forget nodes that left long ago', 'config', 'upgrade'),
-  keyspaces: 'Drop keyspaces that nobody needs.',
+const LESS: Partial<Record<keyof RingRecord, AdvisedStep | MessageText>> = {
+  config: RESET_SETTINGS,
+  banned: command('to let the ring prune its oldest former members', 'config', 'upgrade'),
+  keyspaces: 'Drop unused keyspaces.',
 }
 
 /** Why no node could read a record, if so. */
-export function overfull(record: RingRecord): Refusal | undefined {
+export function overfull(record: RingRecord): Rejection | undefined {
   const full = excessIn(record)
   if (full === undefined) return undefined
-  const why = `the record of the ring has no room for more ${FULL[full] ?? 'of its nodes and tokens'}`
-  return refused(why, LESS[full] ?? FEWER)
+  return reject({ code: 'record.list-full', list: full }, LESS[full] ?? FEWER)
 }
 
 /** @param more how many bytes are to be added */

@@ -12,6 +12,7 @@
 import type { Token } from '../../ring/token.js'
 import { hasFeature } from '../record/features.js'
 import {
+  listNames,
   majority,
   memberOf,
   nameIn,
@@ -30,28 +31,39 @@ import {
   command,
   done,
   NOBODY,
-  refused,
+  reject,
   waits,
   type Acks,
   type GivenUpNodes,
   type PlanStep,
-  type Refusal,
+  type Rejection,
   type RequestVerdict,
 } from './step.js'
 import type { HostId } from '../../gossip/identity.js'
+import type { MoveValues } from '../record/reason-text.js'
+import type { Reason } from '../record/reason.js'
+import type { WaitReason } from './waiting.js'
 
 // ---- The beginning ----
 
 /** Most movements at a time: each lists its tokens in the record, which must fit into one frame. */
 export const MOVES_AT_ONCE = 64
 
-/** @param record with the members of the movement in the states that they have during it */
-export function begin(record: RingRecord, move: Move, what: string): RequestVerdict {
-  if (record.moves.length >= MOVES_AT_ONCE) return waits(`${MOVES_AT_ONCE} movements are under way`)
+/**
+ * @param record with the members of the movement in the states that they have during it
+ * @param explain gives the reason for the record, depending on how the movement starts
+ */
+export function begin(
+  record: RingRecord,
+  move: Move,
+  explain: (start: 'streaming' | 'immediate' | 'lock-handover') => Reason,
+): RequestVerdict {
+  if (record.moves.length >= MOVES_AT_ONCE)
+    return waits({ code: 'wait.move-limit', limit: MOVES_AT_ONCE })
   const held = blockedBy(record, move)
   if (held !== undefined)
     return waits(
-      `the movement ${held.id} (${describe(record, held)}) holds one of its ranges`,
+      { code: 'wait.overlapping-move', id: held.id, move: moveValues(record, held) },
       held.id,
     )
   const empty = hasFeature(record.features, 'lastReplicaProtection')
@@ -64,8 +76,8 @@ export function begin(record: RingRecord, move: Move, what: string): RequestVerd
     const [first = []] = lost.sort((a, b) => (a.join() < b.join() ? -1 : 1))
     // Of one or two replicas, the loss of one may take the last copy of a row.
     const isLast = lost.some((group) => group.length <= 2)
-    return refused(
-      `no majority is left of a range held by ${namesIn(record, first)}`,
+    return reject(
+      { code: 'move.no-quorum', replicas: listNames(record, first) },
       ...(move.kind === 'replace'
         ? stepsBeside(record, move)
         : recoverySteps(record, move.nodes, isLast ? 'last copies' : 'majority')),
@@ -74,29 +86,29 @@ export function begin(record: RingRecord, move: Move, what: string): RequestVerd
   if (targets.length === 0 && olds.length === 0) {
     const keepsLocks = move.nodes.some((hostId) => isNeededForLocks(record, hostId))
     if (move.kind !== 'leave' || !keepsLocks)
-      return done(finish(record, move), `${what}; no data had to move`)
+      return done(finish(record, move), explain('immediate'))
     const last = { ...move, stage: 'read-new' as const }
-    return done({ ...record, moves: [...record.moves, last] }, `${what} once its locks are copied`)
+    return done({ ...record, moves: [...record.moves, last] }, explain('lock-handover'))
   }
   const begun = { ...record, moves: [...record.moves, move] }
   const full = hasFeature(record.features, 'ackSizeCheck')
     ? crowdedByAcks(begun, parties.length, targets.length)
     : undefined
-  return full ?? done(begun, `${what}: prepared`)
+  return full ?? done(begun, explain('streaming'))
 }
 
 /** Why a leave or a change of replication would lose all rows of a keyspace, if so: they have nowhere to go. */
-export function emptiedBy(record: RingRecord, move: Move): Refusal | undefined {
+export function emptiedBy(record: RingRecord, move: Move): Rejection | undefined {
   if (move.kind !== 'leave' && move.kind !== 'alter') return undefined
   const emptied = record.keyspaces.find((keyspace) => isEmptied(record, move, keyspace))
   if (emptied === undefined) return undefined
   const { name } = emptied
-  return refused(
-    `no node would keep the rows of the keyspace ${name}`,
+  return reject(
+    { code: 'move.no-replica', keyspace: name },
     move.kind === 'alter'
-      ? 'Name every datacenter that is to keep copies: one that is left out keeps none'
-      : `Add a node to its datacenter first, or give ${name} copies in another one`,
-    command('or, if its rows are not needed any more', 'keyspace', 'drop', name),
+      ? 'List every datacenter that should hold replicas, because an omitted one holds none'
+      : `First add a node to this datacenter, or replicate ${name} to another one`,
+    command('or, if its data is no longer needed', 'keyspace', 'drop', name),
   )
 }
 
@@ -106,6 +118,13 @@ export function lostBy(record: RingRecord, move: Move): ReplicaGroup[] {
   return olds.filter((group) => survivors(group, move).length < majority(group.length))
 }
 
+/** The values that identify a movement in a reason. */
+export function moveValues(record: RingRecord, { kind, nodes, by, alters }: Move): MoveValues {
+  const keyspace = alters?.name ?? ''
+  return { kind, nodes: listNames(record, nodes), by: by && nameIn(record, by), keyspace }
+}
+
+/** The `what` of a movement in API responses. Released clients compare it with `sayChange`. */
 export function describe(record: RingRecord, move: Move): string {
   const names = namesIn(record, move.nodes)
   if (move.kind === 'rebalance') return 'rebalance'
@@ -157,7 +176,7 @@ export function withState(
 
 /** What a movement waits for. */
 export interface Barrier {
-  readonly what: string
+  readonly reason: WaitReason
   readonly missing: readonly HostId[]
 }
 
@@ -166,16 +185,22 @@ export interface Barrier {
 export function advance(record: RingRecord, move: Move, acks: Acks): PlanStep | Barrier {
   const waiting = barrierOf(record, move, acks)
   if (waiting !== undefined) return waiting
-  const said = describe(record, move)
+  const values = moveValues(record, move)
   switch (move.stage) {
     case 'prepare':
-      return { record: atStage(record, move, 'read-new'), why: `${said}: the new copies are read` }
+      return {
+        record: atStage(record, move, 'read-new'),
+        reason: { code: 'move.reading-new', ...values },
+      }
     case 'read-new':
       return (
-        lockBarrier(record, move, acks) ?? { record: finish(record, move), why: `${said}: done` }
+        lockBarrier(record, move, acks) ?? {
+          record: finish(record, move),
+          reason: { code: 'move.completed', ...values },
+        }
       )
     case 'back':
-      return { record: undo(record, move), why: `${said}: cancelled` }
+      return { record: undo(record, move), reason: { code: 'move.cancelled', ...values } }
   }
 }
 // ANCHOR_END: advance
@@ -185,12 +210,15 @@ export function advance(record: RingRecord, move: Move, acks: Acks): PlanStep | 
  * by the stage `back` and its barrier. undefined: the movement goes back already.
  */
 export function turnBack(record: RingRecord, move: Move): PlanStep | undefined {
-  const said = describe(record, move)
+  const values = moveValues(record, move)
   switch (move.stage) {
     case 'prepare':
-      return { record: undo(record, move), why: `${said}: cancelled` }
+      return { record: undo(record, move), reason: { code: 'move.cancelled', ...values } }
     case 'read-new':
-      return { record: atStage(record, move, 'back'), why: `${said}: goes back` }
+      return {
+        record: atStage(record, move, 'back'),
+        reason: { code: 'move.reverting', ...values },
+      }
     case 'back':
       return undefined
   }
@@ -225,13 +253,13 @@ export function barrierOf(record: RingRecord, move: Move, acks: Acks): Barrier |
   const behind = (groups: readonly ReplicaGroup[]): HostId[] => lacking(groups, stale)
   if (move.stage !== 'prepare') {
     const missing = distinct([...behind(held), ...behind(news)])
-    return missing.length === 0 ? undefined : { what: toApply(record, move, missing), missing }
+    return missing.length === 0 ? undefined : epochBarrier(record, move, missing)
   }
   const late = distinct([...behind(held), ...targets.filter((id) => stale.has(id))])
-  if (late.length > 0) return { what: toApply(record, move, late), missing: late }
+  if (late.length > 0) return epochBarrier(record, move, late)
   const copying = targets.filter((hostId) => !acks.copied(move.id, hostId))
   if (copying.length === 0) return undefined
-  return { what: `${namesIn(record, copying)} to copy its ranges`, missing: copying }
+  return { reason: { code: 'wait.streaming', nodes: listNames(record, copying) }, missing: copying }
 }
 
 function without(
@@ -252,7 +280,7 @@ function lockBarrier(record: RingRecord, move: Move, acks: Acks): Barrier | unde
   if (!move.nodes.some((hostId) => isNeededForLocks(record, hostId))) return undefined
   const handover = handoverOf(record) ?? ''
   const missing = (record.locks?.voters ?? []).filter((hostId) => !acks.copied(handover, hostId))
-  return { what: `${namesIn(record, missing)} to copy the locks`, missing }
+  return { reason: { code: 'wait.lock-state', nodes: listNames(record, missing) }, missing }
 }
 
 /**
@@ -268,8 +296,11 @@ function lacking(groups: readonly ReplicaGroup[], stale: ReadonlySet<HostId>): H
   })
 }
 
-function toApply(record: RingRecord, move: Move, missing: readonly HostId[]): string {
-  return `${namesIn(record, missing)} to apply epoch ${move.since}`
+function epochBarrier(record: RingRecord, move: Move, missing: readonly HostId[]): Barrier {
+  return {
+    reason: { code: 'wait.epoch', nodes: listNames(record, missing), epoch: move.since },
+    missing,
+  }
 }
 
 export function distinct(hostIds: readonly HostId[]): HostId[] {

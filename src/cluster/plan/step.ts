@@ -2,6 +2,10 @@
 import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RingRecord } from '../record/record.js'
+import type { MessageText } from '../../base/message.js'
+import { describeReason } from '../record/reason-text.js'
+import type { Reason } from '../record/reason.js'
+import { describeWait, type WaitReason } from './waiting.js'
 
 /** The acknowledgements of members that a plan goes by. */
 export interface Acks {
@@ -26,46 +30,68 @@ export interface GivenUpNodes {
 
 export const NOBODY: GivenUpNodes = { whatever: new Set(), newcomers: new Set() }
 
-/** The record after one step, with the sentence that says what changed. */
+/** The record after one step, with the reason for the change. */
 export interface PlanStep {
   readonly record: RingRecord
+  readonly reason: Reason
+}
+
+/** A reason together with its text for people. Only the reason goes into a record. */
+interface Explained<R> {
+  readonly reason: R
   readonly why: string
 }
 
-/** What the planner makes of one intent under a record, with the reason. */
-export type RequestVerdict =
-  /** The record with the change. The planner sets its epoch and parent once all intents are judged. */
-  | { readonly kind: 'done'; readonly record: RingRecord; readonly why: string }
-  /** Impossible, and waiting does not help; the advice says what does. */
-  | (Advice & { readonly kind: 'refused'; readonly why: string })
-  /** Without effect: the change is made already, or its subject is gone. The advice says where to look, if anywhere. */
-  | (Partial<Advice> & { readonly kind: 'void'; readonly why: string })
-  /** Not possible yet: the intent stays pending. `behind` is the id of a movement that comes first. */
-  | { readonly kind: 'waits'; readonly why: string; readonly behind?: string }
-
-export function done(record: RingRecord, why: string): RequestVerdict {
-  return { kind: 'done', record, why }
+/** Why an operation is impossible, and what the operator can do instead. */
+export interface Refusal extends Advice {
+  readonly kind: 'refused'
+  readonly why: string
 }
 
-export type Refusal = Extract<RequestVerdict, { kind: 'refused' }>
+/** A refusal by the planner. */
+export type Rejection = Refusal & Explained<Reason>
 
-export function refused(why: string, ...steps: readonly (AdvisedStep | string)[]): Refusal {
+/** The planner's decision on one request under a record. */
+export type RequestVerdict =
+  /** The record with the change. The planner sets epoch and parent after the last request. */
+  | (Explained<Reason> & { readonly kind: 'done'; readonly record: RingRecord })
+  | Rejection
+  /** No effect: the change is already made, or its subject no longer exists. */
+  | (Explained<Reason> & Partial<Advice> & { readonly kind: 'void' })
+  /** Not possible yet, so the request stays pending. `behind` is the movement that blocks it. */
+  | (Explained<WaitReason> & { readonly kind: 'waits'; readonly behind?: string })
+
+export function done(record: RingRecord, reason: Reason): RequestVerdict {
+  return { kind: 'done', record, reason, why: describeReason(reason) }
+}
+
+/** A refusal outside the planner, whose text is never stored in a record. */
+export function refused(why: string, ...steps: readonly (AdvisedStep | MessageText)[]): Refusal {
   return { kind: 'refused', why, ...advise(...steps) }
 }
 
-export function noEffect(why: string, ...steps: readonly AdvisedStep[]): RequestVerdict {
-  return { kind: 'void', why, ...(steps.length > 0 && advise(...steps)) }
+export function reject(
+  reason: Reason,
+  ...steps: readonly (AdvisedStep | MessageText)[]
+): Rejection {
+  return { ...refused(describeReason(reason), ...steps), reason }
 }
 
-/** A command of murmur as the next step. @param why what it is for, as the beginning of a sentence */
+export function noEffect(reason: Reason, ...steps: readonly AdvisedStep[]): RequestVerdict {
+  const why = describeReason(reason)
+  return { kind: 'void', reason, why, ...(steps.length > 0 && advise(...steps)) }
+}
+
+/** A `murmur` command as the next step. @param why its purpose, as the beginning of a sentence */
 export function command(why: string, ...words: readonly string[]): AdvisedStep {
   return { do: 'run', argv: ['murmur', ...words], why }
 }
 
-/** What to do about a change that is under way already. */
-export const HOW_FAR = command('to see how far that is', 'moves')
+/** The next step for a change that is already in progress. */
+export const HOW_FAR = command('to see its progress', 'moves')
 
-/** @param behind the movement that comes first */
-export function waits(why: string, behind?: string): RequestVerdict {
-  return { kind: 'waits', why, ...(behind !== undefined && { behind }) }
+/** @param behind the movement that blocks the request */
+export function waits(reason: WaitReason, behind?: string): RequestVerdict {
+  const why = describeWait(reason)
+  return { kind: 'waits', reason, why, ...(behind !== undefined && { behind }) }
 }

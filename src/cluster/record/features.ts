@@ -72,6 +72,8 @@ export const FEATURE_LEVELS = {
 
   /** The first fencing token of a row reaches every datacenter, and LOCAL_QUORUM respects it. */
   datacenterFencing: 5,
+  /** The reasons in a ring record are codes with values instead of English sentences. */
+  reasonCodes: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

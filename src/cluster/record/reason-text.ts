@@ -1,0 +1,169 @@
+/** Renders reason codes for people. None of these texts is stored, so they can be reworded freely. */
+import { problemOf } from '../cluster-settings.js'
+import type { Reason, ReasonCode, ReasonTexts } from './reason.js'
+
+/** A reason as a clause: without a capital letter and without a full stop. */
+export function describeReason<C extends ReasonCode>(
+  reason: Reason<C> & { readonly code: C },
+): string {
+  return TEXTS[reason.code](reason)
+}
+
+export type MoveValues = Omit<Reason<'move.completed'>, 'code'>
+
+/** A range movement as a noun phrase, such as `decommission of n4`. */
+export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): string {
+  const names = nodes.join(', ')
+  switch (kind) {
+    case 'join':
+      return `join of ${names}`
+    case 'leave':
+      return `decommission of ${names}`
+    case 'remove':
+      return `removal of ${names}`
+    case 'replace':
+      return `replacement of ${names} by ${by}`
+    case 'alter':
+      return `replication change of keyspace ${keyspace}`
+    default:
+      return kind
+  }
+}
+
+const TEXTS: ReasonTexts = {
+  'cluster.bootstrapped': ({ nodes }) => `cluster bootstrapped with ${count(nodes, 'node')}`,
+  'cluster.recovered': ({ lost }) => `cluster recovered without ${lost.join(', ')}`,
+
+  'join.started': (it) => started(it, `join of ${it.node} with ${count(it.tokens, 'token')}`),
+  'leave.started': (it) => started(it, `decommission of ${it.node}`),
+  'remove.started': (it) => started(it, `removal of ${it.nodes.join(', ')}`),
+  'replace.started': (it) => started(it, `replacement of ${it.node} by ${it.by}`),
+  'alter.started': (it) =>
+    started(it, `replication change of keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
+  'rebalance.started': ({ moves, from, to, isTargetMet, start }) => {
+    const effect = `${count(moves, 'token move')}, imbalance ${from.toFixed(3)} to ${to.toFixed(3)}`
+    return started({ start }, `rebalance (${effect}${isTargetMet ? '' : ', above the target'})`)
+  },
+
+  'move.reading-new': (it) => `${describeMovement(it)}: reads now go to the new replicas`,
+  'move.completed': (it) => `${describeMovement(it)} completed`,
+  'move.reverting': (it) => `${describeMovement(it)} is being rolled back`,
+  'move.cancelled': (it) => `${describeMovement(it)} cancelled`,
+  'move.not-found': ({ id }) => `no range movement with ID ${id} is in progress`,
+  'move.already-reverting': ({ id }) => `range movement ${id} is already being rolled back`,
+  'move.irreversible': ({ node }) =>
+    `the removal of ${node} is part of a cluster recovery and cannot be cancelled`,
+  'move.no-quorum': ({ replicas }) =>
+    `a range replicated on ${replicas.join(', ')} would be left without a quorum of its replicas`,
+  'move.no-replica': ({ keyspace }) => `keyspace ${keyspace} would be left without any replica`,
+
+  'node.not-member': ({ node }) => `${node} is not a ring member`,
+  'node.already-member': ({ node }) => `${node} is already a ring member`,
+  'node.already-leaving': ({ node }) => `${node} is already being decommissioned`,
+  'node.already-lost': ({ node }) => `${node} is already being removed after a cluster recovery`,
+  'node.still-joining': ({ node }) => `${node} is still joining`,
+  'node.banned': ({ node, as, epoch }) =>
+    `${BANS.get(as)?.(node) ?? `${node} was ${as}`} at epoch ${epoch}, so its host ID is permanently banned`,
+  'leave.last-node': ({ node }) => `${node} is the last node in the ring`,
+  'leave.too-few-nodes': (it) =>
+    `${replicationFactor(it)}, but only ${count(it.left, 'node')} would remain`,
+  'leave.too-few-racks': (it) =>
+    `${replicationFactor(it)}, but only ${count(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
+  'remove.no-members': () => 'none of these nodes is a ring member',
+  'remove.all-members': () => 'no node would remain in the ring',
+  'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
+  'replace.wrong-location': ({ node, dc, rack, by, byDc, byRack }) =>
+    `${by} is in datacenter ${byDc}, rack ${byRack}, but ${node} was in datacenter ${dc}, rack ${rack}`,
+
+  'rebalance.within-target': ({ imbalance, target }) =>
+    `the ring is already balanced: the most loaded node owns ${imbalance.toFixed(3)} times its rack's mean, and the target is ${target.toFixed(3)}`,
+  'rebalance.no-improvement': () => 'no token moves were found that improve the balance',
+  'rebalance.no-moves': ({ from }) =>
+    `no token moves were found that reduce the imbalance of ${from.toFixed(3)}`,
+
+  'keyspace.created': ({ keyspace, replication }) =>
+    `keyspace ${keyspace} created with ${replication}`,
+  'keyspace.dropped': ({ keyspace }) => `keyspace ${keyspace} dropped`,
+  'keyspace.exists': ({ keyspace }) => `keyspace ${keyspace} already exists`,
+  'keyspace.conflict': ({ keyspace, replication }) =>
+    `keyspace ${keyspace} already exists with ${replication}`,
+  'keyspace.not-found': ({ keyspace }) => `keyspace ${keyspace} does not exist`,
+  'keyspace.unchanged': ({ keyspace }) => `keyspace ${keyspace} already has this replication`,
+  'keyspace.being-altered': ({ keyspace }) =>
+    `keyspace ${keyspace} has this replication now, but a change to another one is in progress`,
+  'keyspace.limit': ({ limit }) => `the limit of ${limit} keyspaces has been reached`,
+  'keyspace.unknown-dc': ({ dc }) => `datacenter ${dc} has no nodes`,
+
+  'setting.changed': ({ setting, from, to }) => `${setting} changed from ${from} to ${to}`,
+  'setting.unchanged': ({ setting, value }) => `${setting} is already ${value}`,
+  'setting.invalid': ({ setting, value }) =>
+    problemOf(setting, value) ?? `${JSON.stringify(value)} is not a valid value for ${setting}`,
+  'app-setting.set': ({ setting, value }) => `${setting} set to ${value}`,
+  'app-setting.unset': ({ setting }) => `${setting} unset`,
+  'app-setting.unchanged': ({ setting }) => `${setting} already has this value`,
+  'app-setting.not-set': ({ setting }) => `${setting} is not set`,
+  'app-setting.needs-level': ({ setting, required, level }) =>
+    `${setting} needs feature level ${required}; the cluster is at level ${level}`,
+  'app-setting.invalid-name': ({ setting }) =>
+    `${JSON.stringify(setting)} is not a valid setting name`,
+  'app-setting.invalid-value': ({ setting }) => `the value of ${setting} is not valid Unicode`,
+  'app-setting.too-large': ({ setting, bytes, limit }) =>
+    `the value of ${setting} is ${bytes} bytes long; the limit is ${limit}`,
+  'app-setting.total-too-large': ({ setting, bytes, limit }) =>
+    `${setting} would bring the application settings to ${bytes} bytes; the limit is ${limit}`,
+
+  'level.raised': ({ from, to }) => `feature level raised from ${from} to ${to}`,
+  'level.unchanged': ({ level }) => `the cluster is already at feature level ${level}`,
+  'level.unsupported': ({ node, supported, requested }) =>
+    `${node} supports feature levels up to ${supported}, not ${requested}`,
+  'level.node-too-old': ({ node, supported, level }) =>
+    `${node} supports feature levels up to ${supported}, but the cluster is at level ${level}`,
+  'level.reported': ({ node, supported }) => `${node} supports feature levels up to ${supported}`,
+  'level.already-reported': ({ node }) => `${node} has already reported this feature level`,
+  'level.not-member': ({ hostId }) => `no ring member has the host ID ${hostId}`,
+
+  'ring-voters.replaced': (it) => `${count(it.count, 'ring voter')} replaced`,
+  'ring-voters.not-voters': () => 'none of these nodes is a ring voter',
+  'lock-voters.chosen': ({ voters }) => `lock voters are ${voters.join(', ')}`,
+  'lock-voters.changing': ({ voters }) => `lock voters are changing to ${voters.join(', ')}`,
+  'lock-voters.changed': ({ voters }) => `lock voters are now ${voters.join(', ')}`,
+  'lock-voters.reset': ({ voters, cause }) =>
+    `lock state reset, because a majority of the lock voters ${cause === 'removed' ? 'were removed' : 'have stale disks'}; lock voters are now ${voters.join(', ')}`,
+
+  'request.too-large': () => 'the request exceeds a size limit',
+  'record.list-full': ({ list }) =>
+    `the ring metadata cannot hold more ${LISTS.get(list) ?? 'nodes or tokens'}`,
+  'record.full-for-tokens': ({ nodes, tokens }) =>
+    `a ring of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE}`,
+  'record.full-for-rebalance': ({ nodes, tokens }) =>
+    `a rebalance of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE}`,
+  'record.full-for-acks': ({ nodes }) => `a range movement among ${nodes} nodes ${TOO_LARGE}`,
+  'record.full-for-setting': ({ setting }) => `setting ${setting} ${TOO_LARGE}`,
+}
+
+const TOO_LARGE = 'would exceed the size limit of the ring metadata'
+
+const BANS = new Map([
+  ['left', (node: string) => `${node} was decommissioned`],
+  ['cancelled', (node: string) => `the join of ${node} was cancelled`],
+])
+
+const LISTS = new Map([
+  ['config', 'settings'],
+  ['banned', 'former members'],
+  ['keyspaces', 'keyspaces'],
+  ['moves', 'range movements'],
+])
+
+function started({ start }: { readonly start: string }, what: string): string {
+  if (start === 'immediate') return `${what} completed, with no data to stream`
+  return start === 'lock-handover' ? `${what} started, transferring lock state` : `${what} started`
+}
+
+function replicationFactor(it: Omit<Reason<'leave.too-few-nodes'>, 'code'>): string {
+  return `keyspace ${it.keyspace} has replication factor ${it.replicas}${it.dc && ` in ${it.dc}`}`
+}
+
+function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? '' : 's'}`
+}

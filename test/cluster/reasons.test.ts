@@ -1,0 +1,103 @@
+/** How ring records store their reasons: as frozen sentences up to level 4, then as codes. */
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { known } from '../../src/base/assert.js'
+import { utf8Length } from '../../src/base/utf8.js'
+import { firstRecord } from '../../src/cluster/plan/first.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { decodeReason, encodeReason, type Reason } from '../../src/cluster/record/reason.js'
+import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
+import {
+  describeReasons,
+  readReasons,
+  reasonsJson,
+} from '../../src/cluster/record/record-reasons.js'
+import { REASON_BYTES_MAX } from '../../src/cluster/record/record.js'
+import { after, idOf, newcomer, withKeyspace } from './fixture.js'
+
+const LEVEL = FEATURE_LEVELS.reasonCodes
+
+function ringAt(level: number) {
+  return firstRecord(
+    ['n1', 'n2', 'n3'].map((name) => newcomer(name, 4, level)),
+    0,
+  )
+}
+
+const dropBoth = [
+  { kind: 'drop', name: 'shop' },
+  { kind: 'drop', name: 'other' },
+] as const
+
+test('a level 5 record stores codes and values, which survive encoding', () => {
+  const { record, bytes } = after(withKeyspace(ringAt(LEVEL)), dropBoth)
+  expect(record.why).toEqual([
+    '["done","keyspace.dropped","shop"]',
+    '["void","keyspace.not-found","other"]',
+  ])
+  expect(reasonsJson(known(decodeRecord(bytes), 'a record').record)).toEqual([
+    { outcome: 'done', code: 'keyspace.dropped', values: { keyspace: 'shop' } },
+    { outcome: 'void', code: 'keyspace.not-found', values: { keyspace: 'other' } },
+  ])
+})
+
+test('a level 4 record stores the frozen sentences, which are displayed as they are', () => {
+  const { record } = after(withKeyspace(ringAt(LEVEL - 1)), dropBoth)
+  expect(record.why).toEqual(['keyspace shop dropped', 'void: there is no keyspace other'])
+  expect(describeReasons(record)).toEqual(record.why)
+  expect(reasonsJson(record)).toEqual([
+    { outcome: 'done', code: null, values: null },
+    { outcome: 'void', code: null, values: null },
+  ])
+})
+
+test('the record that raises the level to 5 stores codes, also for requests decided before it', () => {
+  const ready = after(
+    withKeyspace(ringAt(LEVEL - 1)),
+    ['n1', 'n2', 'n3'].map((name) => ({ kind: 'understand', hostId: idOf(name), features: LEVEL })),
+  )
+  const { record } = after(ready, [dropBoth[0], { kind: 'upgrade', features: LEVEL }])
+  expect(readReasons(record).map(({ reason }) => reason)).toEqual([
+    { code: 'keyspace.dropped', keyspace: 'shop' },
+    { code: 'level.raised', from: LEVEL - 1, to: LEVEL },
+  ])
+})
+
+test('a level 5 record keeps the layout of level 4, so an older agent can read its level', () => {
+  expect(ringAt(LEVEL).bytes[0]).toBe(ringAt(LEVEL - 1).bytes[0])
+})
+
+test('an encoded reason fits into a record, whatever its names contain', () => {
+  const name = fc.string({
+    unit: fc.constantFrom('a', '"', '\u0001', '\u20ac'),
+    maxLength: 300,
+    size: 'max',
+  })
+  const names = fc.array(name, { maxLength: 12 })
+  fc.assert(
+    fc.property(names, name, (nodes, by) => {
+      const reason: Reason = { code: 'move.completed', kind: 'replace', nodes, by, keyspace: by }
+      const encoded = encodeReason({ outcome: 'done', reason })
+      expect(utf8Length(encoded)).toBeLessThanOrEqual(REASON_BYTES_MAX)
+      expect(decodeReason(encoded)?.reason.code).toBe('move.completed')
+    }),
+    { seed: 1, numRuns: 50 },
+  )
+})
+
+test('a long list of nodes ends with the number of those left out', () => {
+  const lost = Array.from({ length: 20 }, (_, i) => `n${i}`)
+  const encoded = encodeReason({ outcome: 'done', reason: { code: 'cluster.recovered', lost } })
+  expect(decodeReason(encoded)?.reason).toMatchObject({ lost: [...lost.slice(0, 8), '+12'] })
+})
+
+test.each([
+  '["done","code.of-a-later-level",1]',
+  '["done","constructor"]',
+  '["done","keyspace.dropped"]',
+  '["done","cluster.recovered","n1"]',
+  '["maybe","keyspace.dropped","shop"]',
+  'not JSON',
+])('the unknown reason %s is displayed as it is stored', (stored) => {
+  expect(describeReasons({ ...ringAt(LEVEL).record, why: [stored] })).toEqual([stored])
+})
