@@ -226,10 +226,7 @@ test('a voter whose state has lost writes to zeros starts, says so, and votes no
   const say = jest.fn<Log['say']>()
   const again = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
   expect((again.node as Node).lockStanding).toEqual({ votes: false, muted: true })
-  expect(say).toHaveBeenCalledWith(
-    'warn',
-    expect.stringMatching(/zeros.*does not vote on changes of the ring.*may still vote on locks/),
-  )
+  expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(join(base, 'b')))
   await until(() => findingsTold(a.node.view(a.now())).some(({ code }) => code === 'state.lost'))
   expect([...muteIn((a.node as Node).ringView())]).toEqual([b.hostId])
   await again.stop('now')

@@ -12,7 +12,7 @@ import { say } from '../../base/advice.js'
 import { StorageError, type StorageTrouble } from '../../rows/storage.js'
 import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
 import { FEATURES } from '../../cluster/record/features.js'
-import { restore, type Restored } from '../../gossip/table/durable.js'
+import { keys, numberBytes, restore, type Restored } from '../../gossip/table/durable.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { ownKeyring, startAnew } from '../configuration/come-back.js'
 import type { Configuration } from '../configuration/configuration.js'
@@ -20,7 +20,15 @@ import { nameOf } from '../configuration/ring-place.js'
 import { OperatorError } from '../failure.js'
 import { isFull, isOutOfFiles } from './level-file.js'
 import { damagedLog, lacksCurrent } from './log-check.js'
-import { isLossNoted, muteAfterLoss, noteLoss, STATE_LOST } from './lost-state.js'
+import { COMMIT_COUNTER_FILE } from './commit-counter.js'
+import {
+  checkLogTail,
+  isLossNoted,
+  muteAfterLoss,
+  noteLoss,
+  STATE_LOG_ZEROED,
+  STATE_LOST,
+} from './lost-state.js'
 import { closeToOthers, PRIVATE_DIRECTORY, PRIVATE_FILE } from './private-files.js'
 import { StateDatabase } from './state-database.js'
 import { earlierIn } from './rows-directory.js'
@@ -39,8 +47,10 @@ export interface Opened {
   readonly witness: Witness | undefined
   /** Its votes or its rows were found to be an earlier copy of themselves. */
   readonly isEarlier: boolean
-  /** Zeros in its log have destroyed writes to its state. */
+  /** Whether the state database has lost acknowledged writes. */
   readonly hasLost: boolean
+  /** Whether the state log ended in zeros, which alone is no proof of a loss. */
+  readonly hasZeroedTail: boolean
 }
 
 /** For an agent that keeps nothing: its memory is its disk, and ends with it. */
@@ -54,6 +64,7 @@ export function openNothing(): Opened {
     witness: undefined,
     isEarlier: false,
     hasLost: false,
+    hasZeroedTail: false,
   }
 }
 
@@ -83,19 +94,26 @@ export async function openDataDirectory(
   await closeToOthers(directory, warn)
   try {
     await checkFiles(directory, state, warn)
+    const hasZeroedTail = await checkLogTail(directory, state)
     const onLoss = (log: string): Promise<void> => noteLoss(directory, log)
-    const { database, stored } = await StateDatabase.open(state, { onLoss })
+    const { database, stored, isRolledBack } = await StateDatabase.open(state, { onLoss })
     try {
-      const restored = restoredFrom(stored, directory, cluster)
+      const hasLost = isRolledBack || isLossNoted(directory)
+      const found = restoredFrom(stored, directory, cluster)
+      const restored = hasLost ? recoverGeneration(found, witness) : found
       checkMemory(witness, restored)
       const read = restoreRing(stored)
       if (read.kind === 'damaged') throw new Damage(`the entry ${read.key} cannot be read`)
       checkFeatures(read.ring, directory)
-      const hasLost = isLossNoted(directory)
+      if (isRolledBack) await noteLoss(directory, COMMIT_COUNTER_FILE)
+      if (restored !== null && restored !== found)
+        await database.write([{ key: keys.generation, bytes: numberBytes(restored.generation) }])
       const ring = hasLost
         ? await muteAfterLoss(directory, database, read.ring, restored?.hostId, witness)
         : read.ring
       if (hasLost) warn(lossIn(directory, ring))
+      else if (hasZeroedTail)
+        warn(`Data directory ${directory}: ${STATE_LOG_ZEROED.what}. ${STATE_LOG_ZEROED.next}`)
       await writeFile(holder, `${process.pid}\n`, { mode: PRIVATE_FILE })
       return {
         database: heldBy(database, holder),
@@ -106,6 +124,7 @@ export async function openDataDirectory(
         isEarlier:
           ring.muted || ring.locks.status.muted || (await earlierIn(directory)) !== undefined,
         hasLost,
+        hasZeroedTail,
       }
     } catch (error) {
       await database.close()
@@ -154,7 +173,7 @@ async function checkFiles(
   warn: (text: string) => void,
 ): Promise<void> {
   if (await lacksCurrent(state)) throw new Damage('state/CURRENT is missing')
-  const log = await damagedLog(state)
+  const log = await damagedLog(state, true)
   if (log === undefined) return
   if (!(await repairLog(state, log)))
     throw new Damage(`state/${log} holds a record that is not whole`)
@@ -170,6 +189,16 @@ function checkOwner(witness: Witness | undefined, directory: string, cluster: st
   if (witness === undefined) return
   if (witness.format > WITNESS_FORMAT) throw newer(directory, `it has format ${witness.format}`)
   if (witness.cluster !== cluster) throw foreign(directory, witness.cluster, cluster)
+}
+
+/** After a detected loss, takes the last generation from the witness, so that the node can start. */
+function recoverGeneration(
+  restored: Restored | null,
+  witness: Witness | undefined,
+): Restored | null {
+  if (restored === null || witness?.hostId !== restored.hostId) return restored
+  const { generation } = witness
+  return generation > restored.generation ? { ...restored, generation } : restored
 }
 
 /** A log that was cut back to nothing leaves a directory that looks new, or older than it was. */

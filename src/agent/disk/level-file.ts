@@ -33,6 +33,8 @@ export interface LevelOptions {
   readonly patience?: number
   /** Told the name of a log in which zeros have destroyed acknowledged writes. LevelDB deletes it once this resolves. */
   readonly onLoss?: (log: string) => Promise<void>
+  /** Whether to open a log whose last record ends in zeros. LevelDB drops that record. */
+  readonly allowsZeroedTail?: boolean
 }
 
 /** Bytes that stay free unless told otherwise: LevelDB compacts by writing new files before it deletes old ones. */
@@ -218,12 +220,12 @@ export class LevelFile {
 async function openLevel(
   directory: string,
   tuning: Tuning,
-  { onLoss }: LevelOptions,
+  { onLoss, allowsZeroedTail = false }: LevelOptions,
 ): Promise<LevelDatabase> {
   const ClassicLevel = await loadLevel()
   try {
     await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
-    await checkFiles(directory)
+    await checkFiles(directory, allowsZeroedTail)
     const zeroed = onLoss && (await zeroedLog(directory))
     if (zeroed !== undefined) await onLoss?.(zeroed)
     const level: LevelDatabase = new ClassicLevel(directory, {
@@ -255,9 +257,9 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
 }
 
 /** Looks for damage that LevelDB would repair by dropping records. @throws {StorageError} damaged */
-async function checkFiles(directory: string): Promise<void> {
+async function checkFiles(directory: string, allowsZeroedTail: boolean): Promise<void> {
   if (await lacksCurrent(directory)) throw damaged(directory, 'CURRENT is missing')
-  const log = await damagedLog(directory)
+  const log = await damagedLog(directory, allowsZeroedTail)
   if (log !== undefined) throw damaged(directory, `${log} holds a record that is not whole`)
 }
 

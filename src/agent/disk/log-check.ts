@@ -32,9 +32,68 @@ export async function lacksCurrent(directory: string): Promise<boolean> {
   return !names.includes('CURRENT') && names.some((name) => /\.(log|ldb|sst)$/.test(name))
 }
 
-/** Name of the first damaged log in the directory, or undefined. */
-export function damagedLog(directory: string): Promise<string | undefined> {
-  return firstLog(directory, (log) => !isWholeLog(log))
+/**
+ * Returns the name of the first corrupt log in the directory, if there is one.
+ *
+ * @param allowsZeroedTail whether a last record that ends in zeros counts as cut short
+ */
+export function damagedLog(
+  directory: string,
+  allowsZeroedTail = false,
+): Promise<string | undefined> {
+  return firstLog(
+    directory,
+    (log) => !isWholeLog(log) && !(allowsZeroedTail && findZeroedTail(log)),
+  )
+}
+
+/**
+ * Where the zeros at the end of a log begin, and how far they reach:
+ *
+ * - `between-records`: behind the last intact record;
+ * - `in-last-record`: inside a record, and the log ends with that record or its batch;
+ * - `beyond-record`: inside a record, and a later batch had been appended, so it was acknowledged.
+ *
+ * A power loss during an unacknowledged write can cause the first two.
+ */
+export type ZeroedTail = 'between-records' | 'in-last-record' | 'beyond-record'
+
+/** Returns the first log in the directory that ends in zeros, if there is one. */
+export async function findLogWithZeroedTail(
+  directory: string,
+): Promise<{ readonly log: string; readonly tail: ZeroedTail } | undefined> {
+  let tail: ZeroedTail | undefined
+  const log = await firstLog(directory, (bytes) => (tail = findZeroedTail(bytes)) !== undefined)
+  return log === undefined || tail === undefined ? undefined : { log, tail }
+}
+
+export function findZeroedTail(log: Buffer): ZeroedTail | undefined {
+  if (log.at(-1) !== 0) return undefined
+  const intactEnd = findIntactEnd(log)
+  if (intactEnd >= log.length) return undefined
+  const zerosStart = log.findLastIndex((byte) => byte !== 0) + 1
+  if (zerosStart <= intactEnd) return 'between-records'
+  // A few bytes of a header, which may end in a zero by chance, are an ordinary torn write.
+  if (intactEnd + HEADER > log.length) return undefined
+  if (zerosStart < intactEnd + HEADER) return 'in-last-record'
+
+  const recordEnd = intactEnd + HEADER + log.readUInt16LE(intactEnd + 4)
+  // Otherwise the record is corrupt in another way, or was merely cut off.
+  if (zerosStart >= recordEnd || recordEnd > log.length) return undefined
+  const type = log.readUInt8(intactEnd + 6)
+  const endsBatch = type === FULL || type === LAST
+  return endsBatch && recordEnd < log.length ? 'beyond-record' : 'in-last-record'
+}
+
+/** Returns the offset of the first record that is not intact, or the length of the log. */
+function findIntactEnd(log: Buffer): number {
+  let offset = 0
+  for (let piece = pieceAt(log, 0); piece !== undefined; piece = pieceAt(log, offset)) {
+    offset += HEADER + piece.payload.length
+    const left = BLOCK - (offset % BLOCK)
+    if (left < HEADER) offset += left
+  }
+  return offset
 }
 
 /** Name of the first log in the directory that has lost records to zeros, or undefined. */

@@ -1,6 +1,10 @@
 /**
- * A state that zeros in its log have set back. It lacks promises as an old disk does, and nobody may have seen them, so the
- * node mutes itself. A file notes the loss until the state says so too: LevelDB deletes the damaged log as it opens.
+ * A state database that has lost acknowledged writes. It may lack promises that no peer has seen,
+ * so the node stops voting. A marker file records the loss until the database does, because LevelDB
+ * deletes the corrupt log when it opens.
+ *
+ * A log that ends in zeros is no proof of a loss: a power loss during a write leaves one too, and
+ * on all voters at once. Without proof the node reports the zeros and goes on voting.
  */
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -11,6 +15,8 @@ import { ringKeys, type RestoredRing } from '../../cluster/durable-ring.js'
 import { statusWrite } from '../../cluster/locks/voter.js'
 import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
+import { readCommitCount } from './commit-counter.js'
+import { findLogWithZeroedTail } from './log-check.js'
 import type { Database, StateEntry } from './store.js'
 import { replaceFile, syncFolder } from './whole-file.js'
 import type { Witness } from './witness.js'
@@ -20,8 +26,30 @@ const NAME = 'state-was-lost'
 export const STATE_LOST: Finding = {
   code: 'state.lost',
   grave: false,
-  what: 'its disk had zeros in place of writes to its state, which may have been votes',
+  what: 'its disk lost acknowledged writes to its state, which may have included votes',
   ...advise(TEST_DISK),
+}
+
+export const STATE_LOG_ZEROED: Finding = {
+  ...STATE_LOST,
+  what: 'its state log ended in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
+}
+
+/**
+ * Looks for a log that ends in zeros, and records a loss if the log itself shows one. Call it before
+ * the database is opened.
+ *
+ * @returns whether there is such a log
+ */
+export async function checkLogTail(directory: string, state: string): Promise<boolean> {
+  const found = await findLogWithZeroedTail(state)
+  if (found === undefined) return false
+  // Older versions keep no commit counter. Nothing then shows that a corrupt record was unfinished.
+  const isLoss =
+    found.tail === 'beyond-record' ||
+    (found.tail === 'in-last-record' && (await readCommitCount(state)) === undefined)
+  if (isLoss) await noteLoss(directory, found.log)
+  return true
 }
 
 /** Resolves once the note is on the disk. @param log the name of the damaged file */

@@ -1,11 +1,14 @@
 /**
  * Where a node's state lies: a database whose every batch carries the sum over all entries, so that
- * the next start notices a value that changed on the disk or an entry that vanished from it.
+ * the next start notices a value that changed on the disk or an entry that vanished from it. Each
+ * batch also carries its number, so that lost batches are noticed: see `commit-counter.ts`.
  */
 import { crc32 } from 'node:zlib'
+import { CommitCounter, readCommitCount } from './commit-counter.js'
 import { damaged, LevelFile, writeBatch, type LevelDatabase } from './level-file.js'
 import type { LevelOptions, Tuning } from './level-file.js'
 import type { Database, StateEntry } from './store.js'
+import { compareBytes } from '../../base/byte-order.js'
 import { Reader, Writer } from '../../base/bytes.js'
 
 /** Small: the whole state is some kilobytes. */
@@ -20,14 +23,26 @@ export interface OpenedState {
   readonly database: StateDatabase
   /** Every key and value found, the sum left out. */
   readonly stored: ReadonlyMap<string, Uint8Array>
+  /** Whether batches that were acknowledged are missing. The next write erases the evidence. */
+  readonly isRolledBack: boolean
 }
 
 export class StateDatabase implements Database {
   private readonly file: LevelFile
+  private readonly counter: CommitCounter
   private checksum: Checksum
+  /** The number of the last batch that was attempted. */
+  private batchNumber: number
 
-  private constructor(file: LevelFile, checksum: Checksum) {
+  private constructor(
+    file: LevelFile,
+    counter: CommitCounter,
+    checksum: Checksum,
+    batchNumber: number,
+  ) {
     this.file = file
+    this.counter = counter
+    this.batchNumber = batchNumber
     this.checksum = checksum
   }
 
@@ -37,10 +52,28 @@ export class StateDatabase implements Database {
     told: Pick<LevelOptions, 'onLoss'> = {},
   ): Promise<OpenedState> {
     // The little that it needs is tried however little room there is.
-    const file = await LevelFile.open(directory, { ...told, reserve: 0 }, TUNING)
+    const file = await LevelFile.open(
+      directory,
+      { ...told, reserve: 0, allowsZeroedTail: true },
+      TUNING,
+    )
     try {
-      const stored = await file.read((level) => entriesIn(level, directory))
-      return { database: new StateDatabase(file, Checksum.over(stored)), stored }
+      const { stored, batchNumber } = await file.read((level) => readState(level, directory))
+      const checksum = Checksum.over(stored)
+      const committed = await readCommitCount(directory)
+      const isRolledBack =
+        committed !== undefined &&
+        (batchNumber === undefined
+          ? compareBytes(committed.origin, checksum.bytes()) === 0
+          : committed.batchNumber > batchNumber)
+      const origin = (batchNumber === undefined ? undefined : committed?.origin) ?? checksum.bytes()
+      const lastNumber = Math.max(batchNumber ?? 0, committed?.batchNumber ?? 0)
+      const counter = new CommitCounter(directory, origin)
+      return {
+        database: new StateDatabase(file, counter, checksum, lastNumber),
+        stored,
+        isRolledBack,
+      }
     } catch (error) {
       await file.close()
       throw error
@@ -51,36 +84,63 @@ export class StateDatabase implements Database {
     const { file } = this
     return file.write(0, async (level, doubtful) => {
       // What was refused may be there all the same: the sum is over what is there.
-      if (doubtful) this.checksum = Checksum.over(await entriesIn(level, file.directory))
+      if (doubtful) this.checksum = Checksum.over((await readState(level, file.directory)).stored)
       for (const { key, bytes } of entries) this.checksum.set(key, bytes)
-      const sum = { key: SUM_KEY, bytes: this.checksum.bytes() }
+      const sum = { key: SUM_KEY, bytes: encodeSummary(this.checksum, ++this.batchNumber) }
       const changes = [...entries, sum]
       await writeBatch(
         level,
         changes.map(({ key, bytes }) => ({ key: Buffer.from(key), value: bytes })),
       )
+      await this.counter.record(this.batchNumber)
     })
   }
 
-  close(): Promise<void> {
-    return this.file.close()
+  async close(): Promise<void> {
+    try {
+      await this.file.close()
+    } finally {
+      await this.counter.close()
+    }
   }
 }
 
+interface StoredState {
+  readonly stored: Map<string, Uint8Array>
+  /** undefined if the database is empty, or an older version wrote its last batch. */
+  readonly batchNumber: number | undefined
+}
+
 /** @throws {StorageError} damaged */
-async function entriesIn(
-  level: LevelDatabase,
-  directory: string,
-): Promise<Map<string, Uint8Array>> {
+async function readState(level: LevelDatabase, directory: string): Promise<StoredState> {
   // Bounded by what this agent once wrote: one entry a member remembered, and a few.
   const found = new Map<string, Uint8Array>()
   for await (const [key, bytes] of level.iterator()) found.set(Buffer.from(key).toString(), bytes)
   const sum = found.get(SUM_KEY)
   found.delete(SUM_KEY)
-  if (found.size === 0 && sum === undefined) return found
+  if (found.size === 0 && sum === undefined) return { stored: found, batchNumber: undefined }
   if (sum === undefined || !Checksum.over(found).matches(sum))
     throw damaged(directory, SUM_DIFFERS, new Error(SUM_DIFFERS))
-  return found
+  return { stored: found, batchNumber: decodeBatchNumber(sum) }
+}
+
+const CHECKSUM_BYTES = 8
+/** Ends a summary, so that an intact batch never ends in a zero byte. */
+const SUMMARY_END = 0xff
+
+/** The value of SUM_KEY. Older versions read the checksum and ignore the rest. */
+function encodeSummary(checksum: Checksum, batchNumber: number): Uint8Array {
+  const out = new Writer(CHECKSUM_BYTES + 7)
+  out.raw(checksum.bytes())
+  out.u48(batchNumber)
+  out.u8(SUMMARY_END)
+  return out.take()
+}
+
+function decodeBatchNumber(summary: Uint8Array): number | undefined {
+  const from = new Reader(summary.subarray(CHECKSUM_BYTES))
+  const batchNumber = from.u48()
+  return from.failed ? undefined : batchNumber
 }
 
 const SUM_DIFFERS = 'its entries do not add up to the sum stored with them'
