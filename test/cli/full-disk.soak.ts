@@ -65,8 +65,7 @@ test('a joiner whose disk is full waits, says so, and goes on once there is room
 
   fourth = cramped()
   const doctor = () => ask(cluster.url('n1'), 'GET /v1/doctor', {})
-  const full =
-    /^n4 copies rows for the movement \w+, and waits: There is no room left for the store/
+  const full = /^n4 .*Cannot use the store/
   await until('the doctor knows', async () => {
     const { findings } = await doctor()
     return findings.some(({ grave, what }) => grave && full.test(what))

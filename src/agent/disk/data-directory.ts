@@ -18,7 +18,7 @@ import { ownKeyring, startAnew } from '../configuration/come-back.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { nameOf } from '../configuration/ring-place.js'
 import { OperatorError } from '../failure.js'
-import { isFull, isOutOfFiles } from './level-file.js'
+import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.js'
 import { damagedLog, lacksCurrent } from './log-check.js'
 import { COMMIT_COUNTER_FILE } from './commit-counter.js'
 import {
@@ -278,7 +278,7 @@ function newer(directory: string, why: string): OperatorError {
 function unwritable(directory: string, error: unknown): OperatorError {
   return new OperatorError(
     'data.unwritable',
-    `The data directory ${directory} cannot be used (${errorText(error)}).`,
+    `The data directory ${directory} cannot be used (${describeDiskError(error, directory)}).`,
     cureFor(error, directory),
     error,
   )
@@ -286,9 +286,8 @@ function unwritable(directory: string, error: unknown): OperatorError {
 
 /** With another directory the agent would be another node, so that is no cure. */
 export function cureFor(error: unknown, directory: string): string {
-  if (isFull(error)) return 'Free some room on its disk, and start the agent again.'
-  if (isOutOfFiles(error))
-    return 'Raise the limit on open files (`ulimit -n`, LimitNOFILE), and start the agent again.'
+  const fault = diagnoseDiskFault(error, directory)
+  if (fault !== undefined) return `${DISK_FAULTS[fault].remedy}, then start the agent again.`
   if (
     errorCodes(error).some((code) => code === 'EACCES' || code === 'EPERM') &&
     existsSync(directory)

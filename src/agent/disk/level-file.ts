@@ -9,6 +9,7 @@ import type { ClassicLevel } from 'classic-level'
 import { StorageError, type Change } from '../../rows/storage.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
+import { diagnoseDiskFault, DISK_FAULTS, isOutOfFiles, type DiskFault } from './disk-fault.js'
 import { DiskReserve } from './free-room.js'
 import { damagedLog, lacksCurrent, zeroedLog } from './log-check.js'
 import { PRIVATE_DIRECTORY } from './private-files.js'
@@ -171,7 +172,7 @@ export class LevelFile {
   /** The database, which is opened again first where necessary. */
   private async ready(bytes: number, isFreeing = false): Promise<LevelDatabase> {
     const why = await this.room.lacks(bytes, isFreeing)
-    if (why !== undefined) throw full(this.directory, why)
+    if (why !== undefined) throw createFaultError(this.directory, 'no-space', why)
     if (this.broken || this.lost) this.openAnew()
     return this.current
   }
@@ -263,26 +264,6 @@ async function checkFiles(directory: string, allowsZeroedTail: boolean): Promise
   if (log !== undefined) throw damaged(directory, `${log} holds a record that is not whole`)
 }
 
-/**
- * What errors say when the disk is full, and when there are too many open files. Errors of Node have a code for that.
- * LevelDB has the same code for all errors of the operating system, so that only their text tells.
- */
-const NO_ROOM = /ENOSPC|EDQUOT|EFBIG|no space left|quota exceeded|file too large/i
-
-const NO_FILES = /EMFILE|ENFILE|too many open files/i
-
-export function isFull(error: unknown): boolean {
-  return NO_ROOM.test(codesAndWords(error))
-}
-
-export function isOutOfFiles(error: unknown): boolean {
-  return NO_FILES.test(codesAndWords(error))
-}
-
-function codesAndWords(error: unknown): string {
-  return [...errorCodes(error), errorText(error)].join(' ')
-}
-
 export function storageError(directory: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error
   const text = errorText(error)
@@ -291,14 +272,8 @@ export function storageError(directory: string, error: unknown): StorageError {
     const what = `The store ${directory} is in use by another process.`
     return new StorageError('locked', what, 'Stop that process, or give another directory.', error)
   }
-  if (isFull(error)) return full(directory, text, error)
-  if (isOutOfFiles(error))
-    return new StorageError(
-      'failed',
-      `The store ${directory} cannot open its files (too many open files).`,
-      'Raise the limit on open files (`ulimit -n`, LimitNOFILE): the agent then continues by itself.',
-      error,
-    )
+  const fault = diagnoseDiskFault(error, directory)
+  if (fault !== undefined) return createFaultError(directory, fault, text, error)
   if (codes.includes('LEVEL_CORRUPTION') || /corrupt|no such file|ldb: invalid/i.test(text))
     return damaged(directory, text, error)
   return new StorageError(
@@ -317,11 +292,17 @@ function hanging(directory: string, patience: number): StorageError {
   )
 }
 
-function full(directory: string, why: string, error?: unknown): StorageError {
+function createFaultError(
+  directory: string,
+  fault: DiskFault,
+  detail: string,
+  error?: unknown,
+): StorageError {
+  const { cause, remedy } = DISK_FAULTS[fault]
   return new StorageError(
-    'full',
-    `There is no room left for the store ${directory} (${why}).`,
-    'Free some room on that disk: the agent then continues by itself.',
+    fault === 'no-space' || fault === 'no-inodes' ? 'full' : 'failed',
+    `Cannot use the store ${directory}: ${cause} (${detail}).`,
+    `${remedy}. A running agent then recovers without a restart.`,
     error,
   )
 }

@@ -6,6 +6,7 @@ import { ringKeys } from '../../cluster/durable-ring.js'
 import type { EncodedRecord } from '../../cluster/record/record-bytes.js'
 import type { HostId } from '../../gossip/identity.js'
 import { openDataDirectory } from './data-directory.js'
+import { describeDiskError, describeDiskRemedy } from './disk-fault.js'
 import { OperatorError } from '../failure.js'
 import { Store } from './store.js'
 import { readWitness } from './witness.js'
@@ -56,8 +57,8 @@ function noNode(directory: string): OperatorError {
 function unwritten(directory: string, cause: unknown): OperatorError {
   return new OperatorError(
     'data.unwritable',
-    `The record could not be written to ${directory}; it is as it was.`,
-    'Make room there, and try again.',
+    `Cannot write the ring record to ${directory} (${describeDiskError(cause, directory)}). The previous record is unchanged.`,
+    `${describeDiskRemedy(cause, directory)}, then try again.`,
     cause,
   )
 }

@@ -3,9 +3,9 @@
  */
 import type { NodeEvent } from '../../cluster/node.js'
 import type { Identity } from '../../gossip/identity.js'
-import { errorText } from '../../base/thrown.js'
 import { startAnew, type Former } from '../configuration/come-back.js'
 import type { Configuration } from '../configuration/configuration.js'
+import { describeDiskError, describeDiskRemedy } from '../disk/disk-fault.js'
 import { OperatorError } from '../failure.js'
 
 export function fatal(
@@ -54,8 +54,8 @@ function timeOf(time: number): string {
 export function storeFailure(dataDir: string, key: string, cause: unknown): OperatorError {
   return new OperatorError(
     'data.unwritable',
-    `Writing ${key} to the data directory ${dataDir} failed (${errorText(cause)}).`,
-    'Check its disk (space, permissions), and restart the agent.',
+    `Writing ${key} to the data directory ${dataDir} failed (${describeDiskError(cause, dataDir)}).`,
+    `${describeDiskRemedy(cause, dataDir)}, then restart the agent.`,
     cause,
   )
 }

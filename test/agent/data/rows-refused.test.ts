@@ -8,6 +8,7 @@ import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { EngineStorage } from '../../../src/agent/data/watched-engine.js'
 import { DiskReserve } from '../../../src/agent/disk/free-room.js'
+import { DISK_FAULTS } from '../../../src/agent/disk/disk-fault.js'
 import { LevelFile, storageError } from '../../../src/agent/disk/level-file.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
@@ -53,7 +54,9 @@ test('too little room is told before anybody writes, once, and taken back when i
   health.begin(findings, () => storage.probe())
   await storage.probe()
   free = 999
-  await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toThrow(/no room/)
+  await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
+    trouble: 'full',
+  })
   expect(told).toMatchObject([
     { code: 'rows.refused', grave: true, what: expect.stringContaining('0 MiB are free') },
   ])
@@ -172,7 +175,7 @@ test('a process without descriptors is told to raise their limit', () => {
   health.end()
   health.hear(storageError(directory, new Error('IO error: 000005.ldb: Too many open files')))
   expect(told.map(({ code }) => code)).toEqual(['rows.refused'])
-  expect(told[0]?.next).toMatch(/^Raise the limit on open files/)
+  expect(told[0]?.next).toContain(DISK_FAULTS['open-file-limit'].remedy)
 })
 
 test('client, doctor, log and metrics name the full disk', async () => {
@@ -199,9 +202,11 @@ test('client, doctor, log and metrics name the full disk', async () => {
       return (await murmur('keyspace', 'list')).includes('shop')
     }, 'a keyspace')
     expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toMatch(/n1: its disk is too full/)
-    const found = 'n1: rows are refused: There is no room left'
+    const { cause: found, remedy } = DISK_FAULTS['no-space']
     await until(async () => (await murmur('doctor')).includes(found), found)
-    expect(log.join('\n')).toMatch(/Rows are refused\. There is no room left .* Free some room/)
+    expect(log.filter((line) => line.includes(found))).toContainEqual(
+      expect.stringContaining(remedy),
+    )
     const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()
     expect(metrics).toMatch(/murmur_rows_refusals_total [1-9]/)
   } finally {

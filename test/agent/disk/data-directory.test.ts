@@ -8,6 +8,7 @@ import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { cureFor, openDataDirectory } from '../../../src/agent/disk/data-directory.js'
+import { DISK_FAULTS } from '../../../src/agent/disk/disk-fault.js'
 import { OperatorError } from '../../../src/agent/failure.js'
 import { crc32c, isWholeLog } from '../../../src/agent/disk/log-check.js'
 import { Store } from '../../../src/agent/disk/store.js'
@@ -125,10 +126,10 @@ test('a file in the place of the directory is said so', async () => {
 })
 
 test.each([
-  ['ENOSPC', /^Free some room on its disk/],
-  ['EMFILE', /^Raise the limit on open files/],
-  ['EACCES', /^Run `sudo chown -R \S+ \/tmp`/],
-  ['EROFS', /^Make it a directory that this user may write/],
+  ['ENOSPC', DISK_FAULTS['no-space'].remedy],
+  ['EMFILE', DISK_FAULTS['open-file-limit'].remedy],
+  ['EACCES', /`sudo chown -R \S+ \/tmp`/],
+  ['EROFS', DISK_FAULTS['read-only'].remedy],
 ])('what to do about a directory that cannot be used for %s', (code, next) => {
   const cause = Object.assign(new Error('it failed'), { code })
   expect(cureFor(new Error('the store cannot be used', { cause }), '/tmp')).toMatch(next)

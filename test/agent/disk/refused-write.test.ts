@@ -155,7 +155,7 @@ test('rows can be read while the disk is too full for a store to be opened', asy
   syncFailsOnce(why)
   const opening = jest.spyOn(ClassicLevel.prototype, 'open').mockRejectedValue(new Error(why))
   for (let i = 0; i < 2; i++) {
-    await expect(storage.write([{ key, value: null }])).rejects.toThrow(/no room left/)
+    await expect(storage.write([{ key, value: null }])).rejects.toMatchObject({ trouble: 'full' })
     expect(await storage.get(key)).toEqual(new Uint8Array(key))
   }
   opening.mockRestore()
