@@ -163,6 +163,11 @@ export class DataNode extends Node {
     return this.after(step)
   }
 
+  /** Audits the rules at the time of the last step, see `Node.auditRules`. */
+  auditRulesNow(): string | undefined {
+    return this.auditRules(this.process.now)
+  }
+
   /** Whether promises have asked for anything since the last step. */
   get isWanting(): boolean {
     return this.process.isWanting

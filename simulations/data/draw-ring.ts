@@ -8,6 +8,8 @@ import { withAbsence } from './draw-absence.js'
 import { withBrokenCopy } from './draw-broken.js'
 import { withEngine } from './draw-engine.js'
 import { withPast } from './draw-past.js'
+import { drawPolicies, isPolicySeed } from './draw-policies.js'
+import { withPrelude } from './draw-prelude.js'
 import { withRepair } from './draw-repair.js'
 import { withField } from './draw-field.js'
 import { withLateWrites } from './draw-late.js'
@@ -80,6 +82,7 @@ export function drawRing(seed: number): RingScenario {
   const random = Random.from(seed).fork('ring scenario')
   const story = wishStoryOf(random.fork('wishes'))
   if (story !== undefined) return drawWishes(seed, story)
+  if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
   const size = random.pick(SIZES)
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)
@@ -118,7 +121,7 @@ export function drawRing(seed: number): RingScenario {
   const isBatched = random.fork('batched writes').int(6) === 0
   const done = isBatched ? { ...broken, load: { ...broken.load, batches: true } } : broken
   const past = withPast(withClocks(done, random.fork('clocks')), random.fork('an hour ago'))
-  const ended = withEngine(past, random.fork('engines'))
+  const ended = withPrelude(withEngine(past, random.fork('engines')), random.fork('full shutdown'))
   return random.fork('advice').int(ADVISED) === 0 ? { ...ended, advised: true } : ended
 }
 

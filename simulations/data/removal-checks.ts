@@ -2,6 +2,8 @@
  * Checks that members are removed or replaced only rightly. A majority of the voters must have had the member as down
  * when they accepted the change; a member that returns later is too late. And the request must still be in force: it
  * ends when the member comes back, when the agent that was asked ends, and when an operator cancels it.
+ *
+ * Cancelling a join bans the joining node, so the same quorum is required unless an operator asked for it.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { givenUpBy, NOBODY_ASKED, type Intent } from '../../src/cluster/intent.js'
@@ -11,7 +13,9 @@ import { digestHex } from '../../src/cluster/record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
 import type { RecordDigest } from '../../src/cluster/record/digest.js'
 import { majority, nameIn, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
-import { isCancelled } from '../../src/cluster/changes/requests.js'
+import { acksOf, NO_INPUTS } from '../../src/cluster/plan/plan.js'
+import { cannotEndWithout, newcomersOf } from '../../src/cluster/plan/stages.js'
+import { cancelOfMove, isCancelled } from '../../src/cluster/changes/requests.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 
@@ -79,7 +83,9 @@ export class RemovalChecks {
   /** Takes a message that a host sends. @param parent the agreed record that it builds on */
   said(host: VirtualHost, { head, body }: ChainMessage, parent: EncodedRecord, now: Millis): void {
     if (body.kind === 'accept') {
-      const value = this.valueOf(body.value, parent)
+      const value = this.valueOf(body.value, parent, () =>
+        findAbandonedJoiners(host, body.inputs?.intents ?? [], parent.record),
+      )
       if (value === null) return
       const ballot = { round: body.ballot.round, by: head.sender }
       this.ballots.set(nameOf(head.epoch, ballot), value)
@@ -93,7 +99,7 @@ export class RemovalChecks {
   /** What is wrong with the removals and replacements in a new record. */
   problems(parent: EncodedRecord, held: EncodedRecord): string[] {
     const { record } = held
-    const gone = givenUpIn(parent.record, record)
+    const gone = this.values.get(held.digest)?.gone ?? givenUpIn(parent.record, record)
     const names = gone.map((hostId) => nameIn(parent.record, hostId)).join(', ')
     const voters = votersOf(parent.record)
     // A single voter sends no messages, so there is nothing to check.
@@ -122,12 +128,16 @@ export class RemovalChecks {
   }
 
   /** @returns null for a record that removes or replaces nobody */
-  private valueOf(bytes: Uint8Array, parent: EncodedRecord): Value | null {
+  private valueOf(
+    bytes: Uint8Array,
+    parent: EncodedRecord,
+    abandoned: () => HostId[],
+  ): Value | null {
     const digest = digestHex(bytes)
     const held = this.values.get(digest)
     if (held !== undefined) return held
     const record = decodeRecord(bytes)?.record
-    const gone = record === undefined ? [] : givenUpIn(parent.record, record)
+    const gone = record === undefined ? [] : [...givenUpIn(parent.record, record), ...abandoned()]
     const value = gone.length === 0 ? null : { gone, by: new Map<HostId, Millis>() }
     this.values.set(digest, value)
     return value
@@ -136,6 +146,31 @@ export class RemovalChecks {
 
 function nameOf(epoch: number, { round, by }: Ballot): string {
   return `${epoch} ${round} ${by}`
+}
+
+/**
+ * The joining nodes whose join a proposal cancels although no operator asked for that. Joins that
+ * cannot finish because another member is being removed are left out: they end with that removal.
+ */
+function findAbandonedJoiners(
+  proposer: VirtualHost,
+  intents: readonly Intent[],
+  record: RingRecord,
+): HostId[] {
+  const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
+  const pending = proposer.node?.ringView().intents ?? []
+  return record.moves.flatMap((move) => {
+    const isAutomaticCancel = ({ id, author, stamp, wish }: Intent): boolean => {
+      const isBySuccessor = stamp === 0 && author !== NOBODY_ASKED && !known.includes(author)
+      const isOfMove = wish.kind === 'cancel' && wish.move === move.id
+      return isOfMove && (isBySuccessor || id === cancelOfMove(move.id).id)
+    }
+    if (move.stage === 'back' || !intents.some(isAutomaticCancel)) return []
+    const joiners = newcomersOf(move)
+    const removed = pending.flatMap(({ wish }) => givenUpBy(wish))
+    const others = new Set(removed.filter((hostId) => !joiners.includes(hostId)))
+    return cannotEndWithout(record, move, others, acksOf(NO_INPUTS)) ? [] : joiners
+  })
 }
 
 /** The members whose removal or replacement begins with a record, or happens in it at once. */

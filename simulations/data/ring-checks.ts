@@ -28,6 +28,7 @@ import { KEYSPACE } from './keyspace.js'
 import { RemovalChecks } from './removal-checks.js'
 import { History } from './history.js'
 import { Overlap, type Replicas } from './overlap.js'
+import { PolicyChecks } from './policy-checks.js'
 import { NOTHING_YET, type RingCheck, type RingCount, type RingCounts } from './ring-counts.js'
 import { DataNode } from './data-node.js'
 import { Replanning } from './replanning.js'
@@ -72,6 +73,9 @@ export class RingChecks implements ClientCounter, Replicas {
   private readonly knownMisses = new KnownMisses()
   private readonly wishes = new Wishes()
   private readonly work = new WorkBudget()
+  readonly policies: PolicyChecks
+  /** Whether no operator intervenes, see `Policies`. */
+  isUnattended = false
   readonly claims = new StoreClaims(this)
   /** Whether external stores keep the rows. */
   isOutside = false
@@ -97,6 +101,7 @@ export class RingChecks implements ClientCounter, Replicas {
       broken: (check, host, what) => this.broken(check, host, what),
       committed: (held, parent) => this.committed(held, parent),
     })
+    this.policies = new PolicyChecks(hosts, (check, host, what) => this.broken(check, host, what))
     this.overlap = new Overlap(this.watch.records, this)
   }
 
@@ -152,6 +157,7 @@ export class RingChecks implements ClientCounter, Replicas {
     if (counted !== undefined) this.counts[counted]++
     if (event.kind === 'ring.withdrawn') this.wishes.withdrawn(host, event.wish, event.reason)
     if (event.kind === 'ring.refused') this.wishes.refused(host)
+    if (event.kind === 'ring.refused') this.policies.noteRejection(host)
     if (event.kind === 'ring.decommissioned') this.released.add(host.hostId)
     if (event.kind === 'ring.intended') this.intended(host, event.id)
     if (event.kind === 'ring.lost' && event.reason.includes('still answers'))
@@ -189,6 +195,7 @@ export class RingChecks implements ClientCounter, Replicas {
 
   private intended(host: VirtualHost, id: string): void {
     this.watch.intended(id)
+    this.policies.noteOperatorRequest(id)
     const intent = host.node?.ringView().own.find((own) => own.id === id)
     if (intent === undefined) return
     this.wishes.asked(host, intent)
@@ -203,6 +210,7 @@ export class RingChecks implements ClientCounter, Replicas {
     const epoch = node instanceof DataNode ? node.servingEpoch : 0
     this.removals.look(this.now())
     this.watch.look(host)
+    this.policies.afterStep(host, this.newest, this.now())
     if (epoch === 0 || this.epochs.get(host.hostId) === epoch) return
     this.epochs.set(host.hostId, epoch)
     this.confirmed.set(host.hostId, Math.max(epoch, this.confirmed.get(host.hostId) ?? 0))
@@ -458,6 +466,8 @@ export class RingChecks implements ClientCounter, Replicas {
   private committed(held: EncodedRecord, parent: EncodedRecord): readonly string[] {
     this.counts['ballots won']++
     this.handOver(held.record, parent.record)
+    this.policies.checkRemovals(parent.record, held.record, this.now())
+    if (this.isUnattended) this.policies.checkJoins(held.record)
     return this.removals.problems(parent, held)
   }
 

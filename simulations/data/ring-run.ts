@@ -24,11 +24,13 @@ import { Advised } from './advised.js'
 import { isSalvageable, setClocks, tidyUp } from './operator.js'
 import { Clients } from './clients.js'
 import { KEYSPACE } from './keyspace.js'
+import { playPrelude } from './prelude.js'
 import { RingChecks } from './ring-checks.js'
 import { DataNode, type DataNodeOptions } from './data-node.js'
 import {
   createWish,
   perform,
+  type Policies,
   type RingAct,
   type RingScenario,
   type RingStep,
@@ -154,11 +156,18 @@ export class RingRun {
         }
         const expect = this.founders.has(options.hostId) ? scenario.founders : 0
         const features = this.released.has(host.name) ? 1 : FEATURES
-        return new DataNode({ ...options, expect, features, ringSettings: HASTY }, keeping, now)
+        const { joinerTimeout = HASTY.joinerPatience, ephemeral = false } = scenario.policies ?? {}
+        const timeouts = { ...HASTY, joinerPatience: joinerTimeout }
+        return new DataNode(
+          { ...options, expect, features, ephemeral, ringSettings: timeouts },
+          keeping,
+          now,
+        )
       },
     })
     this.world.promises = () => this.promises.settle()
     checks.history.forgets = scenario.repairs !== undefined
+    checks.isUnattended = scenario.policies !== undefined
     checks.isOutside = scenario.outside !== undefined
     this.clients = new Clients(
       this.world,
@@ -181,6 +190,7 @@ export class RingRun {
     const { world, scenario, clients, checks } = this
     this.isHasty = hasty
     await this.found()
+    await this.configure(scenario.policies?.settings ?? {})
     await this.age()
     const from = (this.began = world.now)
     for (const { name, until } of scenario.released ?? [])
@@ -200,6 +210,10 @@ export class RingRun {
     if (this.isOver) return this.outcome(null)
     this.traps.disarm()
     clients.stop()
+    if (scenario.policies !== undefined) {
+      await this.awaitPolicies(scenario.policies)
+      return this.outcome(null)
+    }
     await this.absence()
     return this.outcome(await this.calm())
   }
@@ -237,10 +251,32 @@ export class RingRun {
       checks.broken('liveness', first, 'no agreement on a first keyspace')
   }
 
+  private async configure(settings: Policies['settings']): Promise<void> {
+    const { world } = this
+    const [first] = world.live
+    const entries = Object.entries(settings)
+    if (first === undefined || entries.length === 0) return
+    for (const [name, value] of entries)
+      world.tell(first, { kind: 'intend', wish: { kind: 'configure', name, value } })
+    await this.pass(ROUND)
+  }
+
+  /** Checks that the automatic policies finish without an operator. */
+  private async awaitPolicies({ within }: Policies): Promise<void> {
+    const { world, checks } = this
+    const unfinished = (): string[] =>
+      checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest)
+    await world.flowUntil(() => this.isOver || unfinished().length === 0, within, ROUND)
+    for (const what of unfinished())
+      checks.broken('policies', world.host('n1'), `${what} after ${within} ms without faults`)
+  }
+
   /** Lets the ring have been through what the scenario says. */
   private async age(): Promise<void> {
     const { world, checks } = this
-    const { settings, death } = this.scenario.past ?? {}
+    const { past = {} } = this.scenario
+    const { settings, death } = past
+    await playPrelude(world, past, () => world.flowUntil(() => agree(world), FOUNDING))
     const founders = world.live
     const [first] = founders
     if (settings !== undefined && first?.node?.record !== undefined) {

@@ -83,6 +83,27 @@ export interface Past {
   readonly settings?: number
   /** This node died so long ago, and the ring is to remove nodes that are down for long. */
   readonly death?: { readonly node: string; readonly ago: Millis }
+  /** These founders were restarted at another address. */
+  readonly moved?: readonly string[]
+  /** Then all nodes were stopped in turn (`drain`) or lost power (`outage`), and were restarted. */
+  readonly shutdown?: {
+    readonly how: 'drain' | 'outage'
+    readonly downtime: Millis
+    /** This node was stopped first, and was not restarted. */
+    readonly staysDown?: string
+  }
+}
+
+/** The setup of a run in which no operator intervenes, and dead nodes stay dead. */
+export interface Policies {
+  /** Cluster settings, which are set before anything else happens. */
+  readonly settings: Readonly<Record<string, string>>
+  /** The agents' setting `joinerPatience`. */
+  readonly joinerTimeout: Millis
+  /** Whether all nodes are ephemeral. */
+  readonly ephemeral: boolean
+  /** The automatic policies must have finished this long after the faults. */
+  readonly within: Millis
 }
 
 export interface RingScenario {
@@ -101,6 +122,7 @@ export interface RingScenario {
   readonly writes: Millis
   readonly engine?: EngineLimits
   readonly past?: Past
+  readonly policies?: Policies
   /** In order of time. */
   readonly steps: readonly RingStep[]
   readonly trouble: Millis

@@ -195,8 +195,14 @@ export class RingWatch {
     const levels = autoRebalance && isLongAgo(this.changedAt, rebalancePause)
     return [
       ...(autoReplace ? removed.filter((nodes) => nodes.every(isDead)) : []),
+      ...removed.filter((nodes) => nodes.every((hostId) => this.isDeadEphemeral(hostId))),
       ...(levels ? begun.filter(({ kind }) => kind === 'rebalance') : []),
     ]
+  }
+
+  private isDeadEphemeral(hostId: HostId): boolean {
+    const isAlive = this.hosts().some((host) => host.hostId === hostId && host.node !== undefined)
+    return !isAlive && this.hosts().some(({ node }) => node?.isForgetful() === true)
   }
 
   /** Nodes that a record makes readable although their copies are not on disk. */

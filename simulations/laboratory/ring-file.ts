@@ -31,10 +31,17 @@ export function readRing(value: unknown, fallback: string): ReadRing {
   return { kind: 'ring', ring: { name, ...rest, steps: inOrder(shape.steps) } }
 }
 
-function strangeActs({ nodes, steps, absent }: RingShape): FileProblem[] {
+function strangeActs({ nodes, steps, absent, past }: RingShape): FileProblem[] {
   const named = steps.map(({ act }, i) => ({ path: `steps.${i}.act`, names: namesOf(act) }))
   const dead: NamedNode[] = absent === undefined ? [] : [['node', absent.node]]
-  return strangeNames(nodes, [...named, { path: 'absent', names: dead }])
+  const earlier = (past?.moved ?? []).map((name, i): NamedNode => [`moved.${i}`, name])
+  if (past?.shutdown?.staysDown !== undefined)
+    earlier.push(['shutdown.staysDown', past.shutdown.staysDown])
+  return strangeNames(nodes, [
+    ...named,
+    { path: 'absent', names: dead },
+    { path: 'past', names: earlier },
+  ])
 }
 
 function strangeFounders({ founders, nodes }: RingShape): FileProblem[] {

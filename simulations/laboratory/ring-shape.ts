@@ -5,6 +5,7 @@ import { faults, KINDS } from './fault-shape.js'
 import { listed } from './scenario-shape.js'
 
 const yes = v.boolean('must be true or false')
+const YEAR = 365 * 86_400_000
 const copies = whole(1, 16)
 
 const requests = [
@@ -113,6 +114,24 @@ export const ringShape = v.strictObject({
     v.strictObject({
       settings: v.exactOptional(whole(0, 4096)),
       death: v.exactOptional(v.strictObject({ node: name, ago: span })),
+      moved: v.exactOptional(names),
+      shutdown: v.exactOptional(
+        v.strictObject({
+          how: v.picklist(['drain', 'outage'], 'must be drain or outage'),
+          // Not a `span`, which is bounded because it costs time to simulate.
+          downtime: whole(0, YEAR),
+          staysDown: v.exactOptional(name),
+        }),
+      ),
+    }),
+  ),
+  /** No operator intervenes after the faults, and the automatic policies must finish in time. */
+  policies: v.exactOptional(
+    v.strictObject({
+      settings: v.record(v.string(), v.string('must be text'), 'must be a map of settings'),
+      joinerTimeout: span,
+      ephemeral: v.optional(yes, false),
+      within: span,
     }),
   ),
   steps: v.optional(

@@ -17,7 +17,7 @@ import { RingVoter, type VoteMemory } from './voter.js'
 import { hostIdsBytes, ringKeys, type RestoredRing } from '../durable-ring.js'
 import type { RingChange } from '../intent.js'
 import { Requests, type Requested } from './requests.js'
-import { Rules } from './rules.js'
+import { Rules, type Sight } from './rules.js'
 import { awaiting, byConcern, isConcerned } from './acks.js'
 import { MovedRows } from './copies.js'
 import { ownChanges } from '../cluster-settings.js'
@@ -514,9 +514,7 @@ export class Chain {
     // What does it want itself?
     const { blocked } = proposals
     this.requests.work(record, blocked, now)
-    const isBeside = learner.foreigners.length > 0
-    const isOldCopy = voter.isMuted && voter.isChecked && !learner.isBehind && !log.isWriting
-    this.rules.work({ current, record, own, votes: voter.votes, isOldCopy, blocked, isBeside, now })
+    this.rules.work(this.buildSight(current, now))
     this.memory.work(record, now)
     this.keepEphemeral(record)
     // What may be deleted, and what may be proposed?
@@ -524,6 +522,27 @@ export class Chain {
     this.copies.drop(record, own, votes && !learner.isBehind, now)
     if (learner.isCatchingUp || log.isWriting) proposals.pause()
     else proposals.work(current, own, votes, now)
+  }
+
+  private buildSight(current: EncodedRecord, now: Millis): Sight {
+    const { learner, log, voter } = this
+    return {
+      current,
+      record: current.record,
+      own: this.copies.own(log),
+      votes: voter.votes,
+      isOldCopy: voter.isMuted && voter.isChecked && !learner.isBehind && !log.isWriting,
+      blocked: this.proposals.blocked,
+      isBeside: learner.foreigners.length > 0,
+      now,
+    }
+  }
+
+  /** See `Rules.audit`. While work is due, the rules are about to run anyway. */
+  auditRules(now: Millis): string | undefined {
+    const { current } = this
+    if (current === undefined || !this.running || this.wakeAt <= now) return undefined
+    return this.rules.audit(this.buildSight(current, now))
   }
 
   /** Notes who keeps nothing. Else a dead one would stay a voter for good once gossip has forgotten it. */

@@ -20,6 +20,7 @@ import {
   newcomerIn,
   newcomerOf,
   NOBODY_ASKED,
+  sayChange,
   type Intent,
   type Newcomer,
   type RingChange,
@@ -167,6 +168,31 @@ export class Rules {
     const seen = [record, requests.mine, votes, isOldCopy, behind, ...heard]
     if (now < this.dueAt && seen.every((each, i) => each === this.seen[i])) return
     this.seen = seen
+    this.evaluate(sight)
+  }
+
+  /**
+   * Evaluates the rules without their cache. A new request or an earlier deadline shows a lost
+   * wake-up: an input of the rules changed, and `work` was not called or did not notice.
+   *
+   * @returns a description of the difference, or undefined if there is none
+   */
+  audit(sight: Sight): string | undefined {
+    const { requests } = this.parts
+    const [before, deadline] = [requests.mine, this.dueAt]
+    this.evaluate(sight)
+    const added = requests.mine.find((intent) => !before.includes(intent))
+    if (added !== undefined)
+      return `the rules had not requested ${sayChange(added.wish, sight.record)}`
+    if (this.dueAt < deadline - 1)
+      return `the rules had missed a deadline in ${Math.round(this.dueAt - sight.now)} ms`
+    this.dueAt = deadline
+    return undefined
+  }
+
+  private evaluate(sight: Sight): void {
+    const { record } = sight
+    const isMember = memberOf(record, this.self) !== undefined
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
     this.isForsaken = this.hasEnded(sight, isMember)

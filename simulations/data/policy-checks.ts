@@ -1,0 +1,132 @@
+/**
+ * Checks the requests that nodes make by themselves:
+ *
+ * - downtime: autoReplace removes a member only after a running quorum has missed it long enough.
+ * - rule cache: evaluating the rules without their cache yields nothing new.
+ * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
+ * - policies: every automatic policy finishes once the faults have ended.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
+import { settingsIn } from '../../src/cluster/cluster-settings.js'
+import {
+  bannedIn,
+  majority,
+  memberOf,
+  nameIn,
+  votersOf,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import type { VirtualHost } from '../host.js'
+import { DataNode } from './data-node.js'
+import type { RingCheck } from './ring-counts.js'
+
+/** How often downtime is sampled, and the rules of each node are audited. */
+const SAMPLE_INTERVAL: Millis = 2000
+/** Voters date a failure differently, and a ballot takes time; together by less than this. */
+const TOLERANCE: Millis = 60_000
+
+type Report = (check: RingCheck, host: VirtualHost, what: string) => void
+
+export class PolicyChecks {
+  private readonly hosts: () => readonly VirtualHost[]
+  private readonly report: Report
+  private readonly auditedAt = new Map<VirtualHost, Millis>()
+  private sampledAt: Millis = 0
+  /** How long a quorum of voters has been running without seeing each member. */
+  private readonly downtimes = new Map<HostId, Millis>()
+  /** When each member was last found to be due for autoReplace. */
+  private readonly lastDueAt = new Map<HostId, Millis>()
+  private readonly operatorRequests = new Set<string>()
+  /** Nodes that were told why they cannot join. */
+  private readonly rejected = new Set<HostId>()
+
+  constructor(hosts: () => readonly VirtualHost[], report: Report) {
+    this.hosts = hosts
+    this.report = report
+  }
+
+  noteOperatorRequest(id: string): void {
+    this.operatorRequests.add(id)
+  }
+
+  noteRejection({ hostId }: VirtualHost): void {
+    this.rejected.add(hostId)
+  }
+
+  /** Called after each step of a node. */
+  afterStep(host: VirtualHost, newest: RingRecord | undefined, now: Millis): void {
+    if (newest !== undefined && now - this.sampledAt >= SAMPLE_INTERVAL) this.sample(newest, now)
+    if (now - (this.auditedAt.get(host) ?? 0) < SAMPLE_INTERVAL) return
+    this.auditedAt.set(host, now)
+    const missed = host.node instanceof DataNode ? host.node.auditRulesNow() : undefined
+    if (missed !== undefined) this.report('rule cache', host, missed)
+  }
+
+  private sample(record: RingRecord, now: Millis): void {
+    // No node takes a step while all are off, so that time is left out here.
+    const elapsed = Math.min(now - this.sampledAt, 2 * SAMPLE_INTERVAL)
+    this.sampledAt = now
+    const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
+    const voters = votersOf(record).map(({ hostId }) => hostId)
+    const running = this.hosts().flatMap(({ node, hostId }) =>
+      node !== undefined && voters.includes(hostId) ? [node] : [],
+    )
+    const quorum = majority(voters.length)
+    if (running.length < quorum) return
+    for (const { hostId } of record.members) {
+      const isSeen = running.filter((node) => node.isPresent(hostId)).length >= quorum
+      const downtime = isSeen ? 0 : (this.downtimes.get(hostId) ?? 0) + elapsed
+      this.downtimes.set(hostId, downtime)
+      if (autoReplace && downtime >= autoReplaceAfter * 1000 - TOLERANCE)
+        this.lastDueAt.set(hostId, now)
+    }
+  }
+
+  /** Checks the removals that begin with a new record. */
+  checkRemovals(parent: RingRecord, record: RingRecord, now: Millis): void {
+    const [host] = this.hosts()
+    if (host === undefined || !settingsIn(parent.config).autoReplace) return
+    for (const { id, kind, nodes } of record.moves) {
+      const isNew = parent.moves.every((move) => move.id !== id)
+      if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
+      for (const hostId of nodes) {
+        if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
+        const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
+        const what = `${nameIn(parent, hostId)} is removed after ${downtime} ms of observed downtime`
+        this.report('downtime', host, what)
+      }
+    }
+  }
+
+  /** Checks that no node joins beside the member that it was before it lost its disk. */
+  checkJoins(record: RingRecord): void {
+    for (const host of this.hosts()) {
+      const predecessor = memberOf(record, host.lostDisk?.hostId ?? '')
+      const joins = record.moves.some(({ kind, nodes }) => {
+        return kind === 'join' && nodes.includes(host.hostId)
+      })
+      if (joins && predecessor?.state === 'normal')
+        this.report('own place', host, 'joins beside the member that it was')
+    }
+  }
+
+  /** What the policies have yet to do. Every dead member must be one that the ring can spare. */
+  findUnfinished(record: RingRecord): string[] {
+    const live = this.hosts().filter(({ node }) => node !== undefined)
+    const dead = record.members.filter((member) => live.every((it) => it.hostId !== member.hostId))
+    const outside = live.filter(({ hostId }) => {
+      const isKnown = (memberOf(record, hostId) ?? bannedIn(record, hostId)) !== undefined
+      return !isKnown && !this.rejected.has(hostId)
+    })
+    const unfinished = [
+      ...dead.map(({ name }) => `${name} is dead and still a member`),
+      ...outside.map(({ name }) => `${name} has not joined`),
+      ...record.moves.map(({ kind }) => `a ${kind} is in progress`),
+    ]
+    if (unfinished.length > 0) return unfinished
+    const isUneven = settingsIn(record.config).autoRebalance && isWorthLevelling(record)
+    return isUneven ? ['the ring is not rebalanced'] : []
+  }
+}
