@@ -594,11 +594,13 @@ export class FailureDetector {
   /**
    * How long the ping may take that verifies a verdict. All members ping the accused at once, so it
    * gets the time that its answers usually take; not where an accuser has proof, or the member
-   * itself announced going down.
+   * itself announced going down. A verdict without accusers proves nothing: it may come from the
+   * disk of a node that was partitioned before it restarted.
    */
   private patience(row: RowNumber, { accusers }: Claim): Millis {
     const { checkGap } = this.settings
-    const isProved = accusers.length === 0 || accusers.some(({ phi }) => phi === PHI_PROVED)
+    const isProved =
+      this.suspicions.stopping.has(row) || accusers.some(({ phi }) => phi === PHI_PROVED)
     if (isProved) return checkGap
     const { trips, health } = this.parts
     return Math.max(checkGap, trips.patience(row) * health.stretch + trips.lag(row))
