@@ -44,6 +44,9 @@ import { WallTime } from '../gossip/table/wall-time.js'
 import { ClusterIdentity } from '../gossip/wire/cluster-identity.js'
 import { Asking } from '../base/timers.js'
 import { Chain } from './changes/chain.js'
+import { PresumedDownStore } from './changes/presumed-down.js'
+import { RingEvidence } from './changes/ring-evidence.js'
+import { Downtime } from './downtime.js'
 import { Founding } from './changes/founding.js'
 import { Learner } from './changes/learner.js'
 import { RecordLog } from './changes/log.js'
@@ -76,6 +79,7 @@ export const nodeClasses: Classes = {
   Contacts,
   Counters,
   Counts,
+  Downtime,
   Crashes,
   Edges,
   EvidenceLog,
@@ -104,6 +108,7 @@ export const nodeClasses: Classes = {
   Page,
   Pages,
   Peers,
+  PresumedDownStore,
   Prober,
   Proposals,
   Proposer,
@@ -116,6 +121,7 @@ export const nodeClasses: Classes = {
   RefusedMembers,
   Registers,
   Requests,
+  RingEvidence,
   RingOutbox,
   RingVoter,
   Roster,

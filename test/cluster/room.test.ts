@@ -2,6 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
+import { RingEvidence } from '../../src/cluster/changes/ring-evidence.js'
 import { Founding } from '../../src/cluster/changes/founding.js'
 import { isSendable } from '../../src/cluster/changes/message.js'
 import { intentOf } from '../../src/cluster/intent.js'
@@ -55,7 +56,8 @@ function scene(tokens: number) {
   for (const hostId of crowd.keys()) peers.told(hostId)
   const times = { quiet: 100, rankDelay: 0, patience: 1000 }
   const restored = { value: null, refused: [], attempt: 0 }
-  const founding = new Founding(idOf('n1'), { outbox, peers }, times, COUNT, restored)
+  const evidence = new RingEvidence(idOf('n1'), { outbox, peers })
+  const founding = new Founding(idOf('n1'), { outbox, peers, evidence }, times, COUNT, restored)
   return { founding, outbox, restart }
 }
 

@@ -65,6 +65,24 @@ describe('founding', () => {
     settle(world, world.hosts, ({ members }) => members.length === 2, 60_000)
   })
 
+  test.each([0, 0.5, 1])(
+    'does not happen after a restart, when the ring became unreachable %f ms after its first message',
+    (delay) => {
+      const { world, hosts } = founded(1, { seed: 7 })
+      const late = world.add('n2')
+      const node = world.start(late, [nth(hosts, 0).address])
+      world.until(() => node.view(world.now).members.length > 1, 5000, 0.05)
+      world.run(delay)
+      part(world, [late])
+      world.run(5000)
+      world.crash(late)
+      world.start(late, [nth(hosts, 0).address])
+      world.run(20_000)
+      heal(world)
+      settle(world, world.hosts, ({ members }) => members.length === 2, 60_000)
+    },
+  )
+
   test('by an operator takes in all who are there', () => {
     const world = new World({ seed: 6 })
     const hosts = world.boot(3)

@@ -37,10 +37,13 @@ export const QUIET: Readiness = {
   ],
 }
 
-/** Of an agent that keeps nothing and has just started: a redeploy that ends the next copy before may end the ring. */
+/**
+ * An ephemeral agent has not joined yet, or an agent has not finished taking the place of a member.
+ * A redeploy that stops the next node now may cost the ring its quorum.
+ */
 export const JOINING: Readiness = {
   ready: false,
-  reasons: [{ code: 'ring.joining', message: 'It is not a member of the ring yet.' }],
+  reasons: [{ code: 'ring.joining', message: 'The node has not taken its place in the ring yet.' }],
 }
 
 export function readiness(now: Circumstances): Readiness {

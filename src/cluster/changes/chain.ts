@@ -17,6 +17,7 @@ import { RingVoter, type VoteMemory } from './voter.js'
 import { hostIdsBytes, ringKeys, type RestoredRing } from '../durable-ring.js'
 import type { RingChange } from '../intent.js'
 import { Requests, type Requested } from './requests.js'
+import { RingEvidence, type RingHearsay } from './ring-evidence.js'
 import { Rules, type Sight } from './rules.js'
 import { awaiting, byConcern, isConcerned } from './acks.js'
 import { MovedRows } from './copies.js'
@@ -24,13 +25,14 @@ import { ownChanges } from '../cluster-settings.js'
 import type { Peers } from '../peers.js'
 import type { Refusal } from '../plan/step.js'
 import type { RecordDigest } from '../record/digest.js'
-import type { RingRecord } from '../record/record.js'
+import { bannedIn, memberOf, type RingRecord } from '../record/record.js'
 import { decodeRecord, isUnreadable, type EncodedRecord } from '../record/record-bytes.js'
 import { FOUND_FACT, foundBytes, intentsMark, RING_FACT, ringFactBytes } from '../ring-fact.js'
 import type { RingOutbox, Written } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
 import { Founding } from './founding.js'
 import { Learner, TOO_OLD } from './learner.js'
+import { PresumedDownStore } from './presumed-down.js'
 import { RecordLog } from './log.js'
 import { describeReasons, readReasons } from '../record/record-reasons.js'
 
@@ -49,6 +51,9 @@ interface ChainOptions {
   /** How long the locks of this node outlive it, at most. */
   readonly lockTtl: Millis
   readonly restored: RestoredRing
+  /** Members of an earlier run that gossip no longer expects, and so no longer keeps on disk. */
+  readonly discarded?: readonly HostId[]
+  readonly clusterIdentity?: RingHearsay
   /** Shared with `Peers`, which enters what members say by gossip. */
   readonly memory: VoteMemory
   readonly random: Random
@@ -103,6 +108,7 @@ export class Chain {
   private seenRevision = -1
   /** What `keepEphemeral` went by last: it looks at every member, and is called for all news of any. */
   private kept: { readonly members: unknown; readonly revision: number } | undefined
+  private readonly presumedDown: PresumedDownStore
   private running = false
 
   constructor(options: ChainOptions, outbox: RingOutbox, peers: Peers) {
@@ -114,6 +120,11 @@ export class Chain {
     this.features = features
     this.outbox = outbox
     this.peers = peers
+    this.presumedDown = new PresumedDownStore(
+      common,
+      options.discarded ?? [],
+      restored.presumedDown ?? [],
+    )
 
     const log = (this.log = new RecordLog(outbox, settings, restored))
     const requests = (this.requests = new Requests(self, common, restored.intents))
@@ -128,7 +139,14 @@ export class Chain {
 
     const quiet = gossipPeriod * settings.quietRounds * FOUNDING_QUIET
     const times = { quiet, rankDelay, patience }
-    const founding = new Founding(self, common, times, options.expect, restored.pledge)
+    const evidence = new RingEvidence(self, common, options.clusterIdentity, restored.hasMetRing)
+    const founding = new Founding(
+      self,
+      { ...common, evidence },
+      times,
+      options.expect,
+      restored.pledge,
+    )
     this.founding = founding
     const learning = { ...common, log, founding, voter, features }
     this.learner = new Learner(self, learning, patience, random)
@@ -160,6 +178,25 @@ export class Chain {
   /** Whether the disk is no old copy, and has the records that this node missed while it was away. */
   get trusted(): boolean {
     return this.voter.hasCaughtUp && this.voter.votes
+  }
+
+  /** Whether this node has no record yet, but knows that a ring exists. */
+  get isAwaitingRecord(): boolean {
+    return this.current === undefined && this.founding.evidence.hasHeardOfRing
+  }
+
+  /**
+   * Whether this node is taking the place of a member, or may be about to, and does not vote for it
+   * yet. Until it does, stopping another node can cost the ring or the locks their quorum.
+   */
+  get isTakingOver(): boolean {
+    const record = this.current?.record
+    if (record === undefined) return this.isAwaitingRecord
+    if (memberOf(record, this.self) === undefined) return this.rules.isSeekingPlace(record)
+    if (record.moves.some(({ by }) => by === this.self)) return true
+    const { voters = [], before = [] } = record.locks ?? {}
+    const isNewLockVoter = voters.includes(this.self) && !before.includes(this.self)
+    return isNewLockVoter && before.some((hostId) => bannedIn(record, hostId)?.as === 'replaced')
   }
 
   /** Whether this node, which keeps nothing, had better begin anew: its ring has ended for good, or never begins. */
@@ -513,15 +550,22 @@ export class Chain {
     if (outcome !== undefined) this.decided(outcome, now)
     // What does it want itself?
     const { blocked } = proposals
-    this.requests.work(record, blocked, now)
-    this.rules.work(this.buildSight(current, now))
+    this.updateRequests(current, now)
     this.memory.work(record, now)
     this.keepEphemeral(record)
+    this.presumedDown.persist(now)
     // What may be deleted, and what may be proposed?
     const votes = voter.votes && voter.isChecked
     this.copies.drop(record, own, votes && !learner.isBehind, now)
     if (learner.isCatchingUp || log.isWriting) proposals.pause()
     else proposals.work(current, own, votes, now)
+    // Requests depend on what is blocked, and the other way round. A new request makes this run again.
+    if (blocked.length + proposals.blocked.length > 0) this.updateRequests(current, now)
+  }
+
+  private updateRequests(current: EncodedRecord, now: Millis): void {
+    this.requests.work(current.record, this.proposals.blocked, now)
+    this.rules.work(this.buildSight(current, now))
   }
 
   private buildSight(current: EncodedRecord, now: Millis): Sight {

@@ -16,6 +16,7 @@ import type { RecordMember } from '../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../record/record-bytes.js'
 import type { RecordDigest } from '../record/digest.js'
 import type { RingOutbox } from '../ring-outbox.js'
+import type { RingEvidence } from './ring-evidence.js'
 
 interface FoundingTimes {
   /** How long all expected nodes must have been present before one of them asks for pledges. */
@@ -41,8 +42,7 @@ export class Founding {
   private expect: number
   /** Whether an operator said that the present nodes are all founders. */
   private now = false
-  /** Whether this node has met a member of a ring that has a disk: out of reach or stopped, that ring is still there. */
-  private hasMetRing = false
+  readonly evidence: RingEvidence
   private pledge: Pledge
   /** Nodes that have pledged the same record as this node; at most the members that it lists. */
   private pledged = new Set<HostId>()
@@ -56,7 +56,7 @@ export class Founding {
 
   constructor(
     self: HostId,
-    parts: { readonly outbox: RingOutbox; readonly peers: Peers },
+    parts: { readonly outbox: RingOutbox; readonly peers: Peers; readonly evidence: RingEvidence },
     times: FoundingTimes,
     expect: number,
     restored: Pledge,
@@ -64,6 +64,7 @@ export class Founding {
     this.self = self
     this.outbox = parts.outbox
     this.peers = parts.peers
+    this.evidence = parts.evidence
     this.times = times
     this.expect = expect
     this.pledge = restored
@@ -104,7 +105,7 @@ export class Founding {
 
   /** Checks whether all founders are present, and asks for their pledges when it is this node's turn. */
   work(now: Millis): void {
-    this.hasMetRing ||= this.holdersHere().some((hostId) => !this.peers.isEphemeral(hostId))
+    if (this.expect === 1) this.evidence.update()
     const listed = this.listed()
     const mark = this.markOf(listed)
     if (mark !== this.mark) {
@@ -214,7 +215,7 @@ export class Founding {
    */
   private isBesideRing(): boolean {
     // Several founders do not go by memory: they have to go on once the members with a disk were started anew.
-    return (this.hasMetRing && this.expect === 1) || this.holdersHere().length > 0
+    return (this.evidence.isRingDurable && this.expect === 1) || this.holdersHere().length > 0
   }
 
   private holdersHere(): HostId[] {

@@ -13,11 +13,13 @@
  * that most object to is stored nowhere, so no later ballot can adopt it.
  */
 import { advise } from '../../base/advice.js'
+import { assert } from '../../base/assert.js'
 import { type Millis, NEVER } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
 import { givenUpBy, newcomerIn, sayChange, type Intent, type Newcomer } from '../intent.js'
 import type { Requests } from './requests.js'
+import { findObjectionToCancel } from './join-cancellation.js'
 import { objectionTo } from './rules.js'
 import { strandedIn, withAdvice } from './preview.js'
 import { acksWithin, isMoving, type Own } from './acks.js'
@@ -289,17 +291,33 @@ export class Proposals {
 
   /** What a planner cannot see: only dead nodes are given up, and no newcomer has the address of a live one. */
   private obstacle(
-    { wish }: Intent,
+    intent: Intent,
     record: RingRecord,
     now: Millis,
     self?: HostId,
   ): string | undefined {
-    const { peers } = this.parts
+    const { settings } = this
+    const { peers, requests } = this.parts
+    const { wish } = intent
+    if (wish.kind === 'cancel')
+      return findObjectionToCancel(
+        intent,
+        record,
+        { peers, pending: requests.pendingLast, settings },
+        now,
+      )
     const isAlive = (hostId: HostId): boolean =>
-      hostId === self || peers.isHeard(hostId, this.settings.silentFor, now)
-    const alive = (wish.kind === 'replaceVoters' ? wish.hostIds : givenUpBy(wish)).find(isAlive)
+      hostId === self || peers.isHeard(hostId, settings.silentFor, now)
+    const targets = wish.kind === 'replaceVoters' ? wish.hostIds : givenUpBy(wish)
+    const alive = targets.find(isAlive)
     if (alive !== undefined)
       return `${nameIn(record, alive)} still answers; only nodes that are down can be removed or replaced`
+    // A proposer without a quorum has a better reason to report, and proposes nothing anyway.
+    const unconfirmed = targets.find(
+      (hostId) => (peers.downtime.absentFor(hostId, now) ?? 0) < settings.silentFor,
+    )
+    if (unconfirmed !== undefined && (self === undefined || peers.downtime.isObserving))
+      return `${nameIn(record, unconfirmed)} has not been seen down for long enough yet`
     const who = newcomerIn(wish)
     if (who === undefined) return undefined
     if (peers.lostAt(who.hostId) !== undefined) return `${who.name} is gone, and kept nothing`
@@ -716,6 +734,10 @@ export class Proposer {
   }
 
   begin(proposal: Proposal | null, voters: readonly HostId[], until: Patience): Ballot {
+    assert(
+      voters.includes(this.self),
+      'a proposer is a voter, whose stored promise makes its ballot unique',
+    )
     const ballot = { round: ++this.highest, by: this.self }
     this.attempt = {
       ballot,
@@ -798,10 +820,13 @@ export class Proposer {
     if (agreeing.size >= majority(voters.length)) this.propose(attempt, proposal.value)
   }
 
-  private accepted({ accepts, voters, value }: Attempt, from: HostId): BallotOutcome | undefined {
+  private accepted(attempt: Attempt, from: HostId): BallotOutcome | undefined {
+    const { accepts, voters, value, promises } = attempt
     if (value === null) return undefined
     accepts.add(from)
     if (accepts.size < majority(voters.length)) return undefined
+    assert(isQuorum(promises.keys(), voters), 'a chosen value was prepared by a quorum of voters')
+    assert(isQuorum(accepts, voters), 'a chosen value was accepted by a quorum of voters')
     this.attempt = null
     return { kind: 'chosen', value }
   }
@@ -844,6 +869,15 @@ export class Proposer {
 
   /** Asks the voters to accept a value that a majority has judged, in this ballot or an earlier one. */
   private propose(attempt: Attempt, value: Uint8Array): void {
+    const { promises, voters, proposal } = attempt
+    assert(attempt.value === null, 'a ballot proposes at most one value')
+    assert(isQuorum(promises.keys(), voters), 'a quorum of voters has promised before phase 2')
+    const isReported = [...promises.values()].some((accepted) => accepted?.value === value)
+    const isApproved = value === proposal?.value && isQuorum(attempt.agreeing, voters)
+    assert(
+      isReported || isApproved,
+      'a value comes from a promise, or a quorum has no objection to it',
+    )
     attempt.stage = 'accepts'
     attempt.value = value
     const body = { kind: 'accept', ballot: attempt.ballot, value, inputs: null } as const
@@ -854,6 +888,10 @@ export class Proposer {
   private others({ voters }: Attempt, body: ChainBody): void {
     for (const voter of voters) if (voter !== this.self) this.outbox.say(voter, body)
   }
+}
+
+function isQuorum(hostIds: Iterable<HostId>, voters: readonly HostId[]): boolean {
+  return [...hostIds].filter((hostId) => voters.includes(hostId)).length >= majority(voters.length)
 }
 
 // ANCHOR: chosen

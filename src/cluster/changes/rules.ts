@@ -54,6 +54,7 @@ import type { RingSettings } from '../ring-settings.js'
 import { joiningAnew, whyBanned } from '../recovery-advice.js'
 import { acksFor, type Own } from './acks.js'
 import { keeping } from './copy-fact.js'
+import { DETECTION_SPREAD_MS, findDoomedMembers } from './join-cancellation.js'
 import { joinOf, preview } from './preview.js'
 import { cancelOfMove, isKept, isSame, type Requests } from './requests.js'
 
@@ -64,11 +65,8 @@ const MEETING: Millis = 3000
 const MEETING_AGAIN: Millis = 1000
 /** How long the set of dead members must have been the same: deaths of one cause are one change. */
 const CUT_STABLE: Millis = 3000
-/**
- * Nodes that went down within this time are given up together. Observers date a death differently, but by less than
- * this.
- */
-const CUT_SPREAD: Millis = 30_000
+/** Nodes that went down within this time are given up together. */
+const CUT_SPREAD: Millis = DETECTION_SPREAD_MS
 const SECOND: Millis = 1000
 /** Hexadecimal digits of a stamp: 48 bits, which a number holds exactly. */
 const STAMP_DIGITS = 12
@@ -83,6 +81,8 @@ type Rule =
   | 'autoReplace'
   | 'autoRebalance'
   | 'end movements'
+
+type NameAndAddress = Pick<Newcomer, 'name' | 'address'>
 
 interface Parts {
   readonly outbox: RingOutbox
@@ -134,8 +134,12 @@ export class Rules {
   private seen: readonly unknown[] = []
   /** Name or host id of the member to be replaced. One that was still joining hands on what it was about to do. */
   private replaces: string
-  /** The join of a dead node that this one ends to take its place, by the id of its movement. */
-  private unfinished = ''
+  /** The join of a dead node that this one cancels to take its place, and `replaces` before that. */
+  private takeover:
+    { readonly move: string; readonly joiner: HostId; readonly replaces: string } | undefined
+  /** The member that this node took for its former self when it last chose how to join. */
+  private predecessor: HostId | undefined
+  private searchedAtRevision = -1
   private joinAt: Millis = 0
   /** Whether this node keeps nothing, and its ring has ended for good. */
   isForsaken = false
@@ -153,6 +157,14 @@ export class Rules {
 
   get wakeAt(): Millis {
     return this.dueAt
+  }
+
+  /** Whether this node, which is not a member, wants the place of one that is. */
+  isSeekingPlace(record: RingRecord): boolean {
+    const hasPredecessor = memberOf(record, this.predecessor ?? '') !== undefined
+    return (
+      hasPredecessor || (this.wanted.get('join') ?? []).some(({ wish }) => wish.kind === 'replace')
+    )
   }
 
   work(sight: Sight): void {
@@ -180,6 +192,8 @@ export class Rules {
   audit(sight: Sight): string | undefined {
     const { requests } = this.parts
     const [before, deadline] = [requests.mine, this.dueAt]
+    // Some rules poll once a second.
+    if (deadline <= sight.now + SECOND) return undefined
     this.evaluate(sight)
     const added = requests.mine.find((intent) => !before.includes(intent))
     if (added !== undefined)
@@ -193,6 +207,7 @@ export class Rules {
   private evaluate(sight: Sight): void {
     const { record } = sight
     const isMember = memberOf(record, this.self) !== undefined
+    this.parts.peers.downtime.update(record, sight.now)
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
     this.isForsaken = this.hasEnded(sight, isMember)
@@ -245,6 +260,14 @@ export class Rules {
     this.dueAt = Math.min(this.dueAt, Math.max(due, now + 1))
   }
 
+  /** Whether an observed downtime has reached a timeout. If not, the rules run again when it will. */
+  private awaitDowntime(observed: Millis | undefined, timeout: Millis, now: Millis): boolean {
+    if (observed === undefined) return false
+    if (observed >= timeout) return true
+    if (this.parts.peers.downtime.isObserving) this.lookAt(now + timeout - observed, now)
+    return false
+  }
+
   // ---- Of each node ----
 
   /** A node outside the ring asks to come in, by the settings of its last start. */
@@ -265,13 +288,14 @@ export class Rules {
     if (sight.isOldCopy && identity !== undefined) this.refuseOldCopy(identity.name)
     // With a failing or old disk it would be a replica that answers nothing.
     if (!votes || identity === undefined || this.isUpToOthers(sight)) return []
+    this.reconsiderWayIn(identity, sight)
     if (now < this.joinAt) {
       this.lookAt(this.joinAt, now)
       return (this.wanted.get('join') ?? []).filter((each) => requests.mine.includes(each))
     }
     if (this.isEarly(sight)) return []
     this.joinAt = now + JOIN_AGAIN
-    if (this.replaces !== '') this.follow(record)
+    if (this.replaces !== '') this.follow(sight)
     const wish = this.wayIn(newcomerOf(identity, this.settings.features), sight)
     this.lookAt(this.joinAt, now)
     const problem = wish && (this.unlikeMembers(record) ?? this.foreseen(sight, wish))
@@ -281,6 +305,28 @@ export class Rules {
       ...this.endingUnfinished(sight),
       ...(isAsked ? [this.requestFor(wish, sight, this.self, identity.generation)] : []),
     ]
+  }
+
+  /** Makes this node choose again at once how to join, if gossip has disproved its last choice. */
+  private reconsiderWayIn(who: NameAndAddress, { record, now }: Sight): void {
+    const { takeover } = this
+    if (takeover !== undefined && this.parts.peers.isPresent(takeover.joiner)) {
+      const isCancelled = record.moves.some(
+        ({ id, stage }) => id === takeover.move && stage === 'back',
+      )
+      if (!isCancelled && memberOf(record, takeover.joiner) !== undefined) {
+        this.replaces = takeover.replaces
+        this.takeover = undefined
+        this.joinAt = now
+      }
+    }
+    // Only news of an absent member can make it the predecessor. The search is slow in a large ring.
+    const { silentRevision } = this.parts.peers
+    if (this.predecessor === undefined && silentRevision === this.searchedAtRevision) return
+    this.searchedAtRevision = silentRevision
+    const predecessor = this.replaces === '' ? this.findPredecessor(who, record)?.hostId : undefined
+    if (predecessor !== this.predecessor) this.joinAt = now
+    this.predecessor = predecessor
   }
 
   /**
@@ -314,20 +360,22 @@ export class Rules {
    * If the member to be replaced is still joining, there is no place to take yet. This node then ends that join, and does what
    * the other was about to do: join, or replace a third node.
    */
-  private follow(record: RingRecord): void {
+  private follow({ record, now }: Sight): void {
+    const { peers } = this.parts
     const [old, ...more] = this.calledIn(record.members)
     const move = old && joinOf(record, old.hostId)
     if (old === undefined) {
       const cancelled = record.banned.filter(({ as }) => as === 'cancelled')
       if (this.calledIn(cancelled).length > 0) this.replaces = ''
-    } else if (move !== undefined && more.length === 0 && !this.parts.peers.isPresent(old.hostId)) {
-      this.unfinished = move.id
+    } else if (move !== undefined && more.length === 0 && !peers.isPresent(old.hostId)) {
+      if (peers.identity(old.hostId) === undefined && this.isMeeting(now)) return
+      this.takeover = { move: move.id, joiner: old.hostId, replaces: this.replaces }
       this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
     }
   }
 
   private endingUnfinished(sight: Sight): readonly Intent[] {
-    const move = sight.record.moves.find(({ id }) => id === this.unfinished)
+    const move = sight.record.moves.find(({ id }) => id === this.takeover?.move)
     if (move === undefined || move.stage === 'back') return []
     return [this.requestFor({ kind: 'cancel', move: move.id }, sight, this.self)]
   }
@@ -350,6 +398,7 @@ export class Rules {
     const [old] = called
     if (old !== undefined && requests.stays(old.hostId)) return undefined
     if (old?.state === 'joining') {
+      if (peers.identity(old.hostId) === undefined && this.isMeeting(sight.now)) return undefined
       const how = 'Stop it first, or start this node without --replace'
       const reason = `${old.name} is joining, and alive`
       this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
@@ -377,20 +426,32 @@ export class Rules {
    */
   private ownPlace(who: Newcomer, { record, now }: Sight): RingChange | undefined {
     const { peers } = this.parts
-    const isLikeMe = ({ name, address, state }: RecordMember): boolean =>
-      name === who.name && address === who.address && state === 'normal'
-    const former = record.members.find(isLikeMe)
+    const mayBeFormer = ({ hostId, name, address }: RecordMember): boolean =>
+      peers.identity(hostId) === undefined && (name === who.name || address === who.address)
+    if (record.members.some(mayBeFormer) && this.isMeeting(now)) return undefined
+    const former = this.findPredecessor(who, record)
     if (former === undefined) return { kind: 'join', who }
     const { hostId, dc, rack } = former
     const isUnknown = peers.identity(hostId) === undefined
-    if (isUnknown && this.isMeeting(now)) return undefined
     // Gossip forgets one that left long ago. It will have kept what this node keeps.
-    const isLost = !peers.isPresent(hostId) && !peers.isEphemeral(isUnknown ? this.self : hostId)
+    const isLost = !peers.isEphemeral(isUnknown ? this.self : hostId)
     const fits = dc === who.dc && rack === who.rack
     // A join would need the former one too: where its rows may be lost, the operator is asked.
     return isLost && fits
       ? { kind: 'replace', hostId, by: who, loseData: false }
       : { kind: 'join', who }
+  }
+
+  /**
+   * The absent member that last ran with this name and address. The record has those with which a
+   * member joined, so they count only if gossip knows no later ones.
+   */
+  private findPredecessor(who: NameAndAddress, record: RingRecord): RecordMember | undefined {
+    const { peers } = this.parts
+    return peers.awayFrom(record, this.self).find((member) => {
+      const { name, address } = peers.identity(member.hostId) ?? member
+      return name === who.name && address === who.address && member.state === 'normal'
+    })
   }
 
   /** Whether this node has just started, and may not have met all members: none of them is dead for that. */
@@ -463,13 +524,10 @@ export class Rules {
   /** Members of the committee that have been away for long give up their seats. */
   private replacingVoters(sight: Sight): readonly Intent[] {
     const { record, now } = sight
-    const down = record.committee.filter((hostId) => {
-      const since = this.parts.peers.absentSince(hostId)
-      if (since === undefined) return false
-      const due = since + this.settings.silentFor
-      if (now < due) this.lookAt(due, now)
-      return now >= due
-    })
+    const { downtime } = this.parts.peers
+    const down = record.committee.filter((hostId) =>
+      this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
+    )
     return down.length === 0
       ? []
       : [this.requestFor({ kind: 'replaceVoters', hostIds: down }, sight)]
@@ -532,9 +590,12 @@ export class Rules {
     const taken = wishes.flatMap((wish) => (wish.kind === 'replace' ? [wish.hostId] : []))
     const all = new Set(away.map(({ hostId }) => hostId))
     const left = due.filter((hostId) => !taken.includes(hostId))
-    const hostIds = expendable(record, left, all).slice(0, HOSTS_MAX)
+    const spared = expendable(record, left, all)
+    // A ring with ephemeral members stores no rows, so a keyspace without a quorum loses none.
+    const loseData = spared.length < left.length && peers.keeps(this.self) === ''
+    const hostIds = (loseData ? left : spared).slice(0, HOSTS_MAX)
     if (hostIds.length === 0) return []
-    return [this.requestFor({ kind: 'remove', hostIds, loseData: false }, sight, this.self)]
+    return [this.requestFor({ kind: 'remove', hostIds, loseData }, sight, this.self)]
   }
 
   /** With autoReplace the ring gives up members that are down for long, those of one cause together. */
@@ -543,7 +604,7 @@ export class Rules {
     const { peers, requests } = this.parts
     const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
     const fallen = peers.awayFrom(record, this.self).flatMap(({ hostId, state }) => {
-      const downFor = state === 'joining' ? undefined : peers.downFor(hostId, now)
+      const downFor = state === 'joining' ? undefined : peers.downtime.downFor(hostId, now)
       return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND - downFor }]
     })
     const markOf = (dead: typeof fallen): string =>
@@ -553,7 +614,7 @@ export class Rules {
         .join()
     const stableAt = this.since('autoReplace', markOf(fallen), now) + CUT_STABLE
     const asked = this.stillRight('autoReplace', sight)
-    if (!autoReplace) return asked
+    if (!autoReplace || !peers.downtime.isObserving) return asked
     const due = fallen.filter(({ wait }) => wait <= 0)
     const next = Math.min(...fallen.flatMap(({ wait }) => (wait > 0 ? wait : [])))
     // Those that are due may have to be kept: then no record follows, and nothing else wakes this rule.
@@ -586,7 +647,12 @@ export class Rules {
     const cancelled = requests.cancelled.filter(({ wish }) => wish.kind === 'rebalance').length
     const since = this.since('autoRebalance', `${shapeOf(record)} ${cancelled}`, now)
     const asked = this.stillRight('autoRebalance', sight)
-    if (!autoRebalance || record.moves.length > 0 || requests.pending(record, now).length > 0)
+    // The request of a newcomer that has died would wait for ever.
+    const isViable = ({ wish }: Intent): boolean => {
+      const who = newcomerIn(wish)
+      return who === undefined || peers.isPresent(who.hostId)
+    }
+    if (!autoRebalance || record.moves.length > 0 || requests.pending(record, now).some(isViable))
       return asked
     if (peers.awayFrom(record, this.self).length > 0) return []
     const at = since + rebalancePause * SECOND
@@ -617,35 +683,40 @@ export class Rules {
     const { record, own, blocked, now } = sight
     if (record.moves.length === 0) return []
     const { peers, requests } = this.parts
-    const wishes = requests.pending(record, now).map(({ wish }) => wish)
-    const gone = new Set(wishes.flatMap(givenUpBy).filter((hostId) => !peers.isPresent(hostId)))
+    const gone = findDoomedMembers(requests.pending(record, now), peers)
     const acks = acksOf(gone.size === 0 ? NO_INPUTS : acksFor(record, peers, own))
-    const unknown = record.moves.flatMap(newcomersOf).filter((id) => !peers.identity(id))
-    const unknownSince = this.since('end movements', unknown.join(), now)
     return record.moves.flatMap((move): readonly Intent[] => {
       if (move.stage === 'back') return this.givingUpNewcomers(move, sight)
       const cancel = cancelOfMove(move.id)
       // Once the cancel is pending, no change is blocked by the movement: the cancel itself counts too.
       const isInTheWay =
         blocked.some(({ behind }) => behind === move.id) ||
-        requests.mine.some(({ id }) => id === cancel.id)
+        requests.mine.some(({ id }) => id === cancel.id) ||
+        this.blocksAutoReplace(move, sight)
       const isHopeless = cannotEndWithout(record, move, gone, acks)
-      return isHopeless || (isInTheWay && this.isDeserted(move, unknownSince, now)) ? [cancel] : []
+      return isHopeless || (isInTheWay && this.isDeserted(move, now)) ? [cancel] : []
     })
   }
 
-  /**
-   * Whether the newcomer of a movement has been away for longer than the patience, be it dead or ended by Ctrl-C.
-   *
-   * @param unknownSince counts for one that gossip has forgotten, or has not told of yet
-   */
-  private isDeserted(move: Move, unknownSince: Millis, now: Millis): boolean {
+  /** Whether autoReplace is due for the node that a movement brings in or replaces, and must wait. */
+  private blocksAutoReplace(move: Move, { record, now }: Sight): boolean {
     const { peers } = this.parts
-    const away = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
-    const since = away.map((hostId) => peers.absentSince(hostId) ?? unknownSince)
-    const due = Math.min(...since) + this.settings.joinerPatience
-    if (now < due) this.lookAt(due, now)
-    return now >= due
+    const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
+    // After a replacement that gave up data, the new node may have the only replica of a row.
+    if (!autoReplace || move.loseData || newcomersOf(move).length === 0) return false
+    return move.nodes.some(
+      (hostId) =>
+        !isKept(record, hostId, generationOf(hostId, peers)) &&
+        this.awaitDowntime(peers.downtime.downFor(hostId, now), autoReplaceAfter * SECOND, now),
+    )
+  }
+
+  /** Whether the newcomer of a movement has been absent for `joinerPatience`, for whatever reason. */
+  private isDeserted(move: Move, now: Millis): boolean {
+    const { downtime } = this.parts.peers
+    return newcomersOf(move).some((hostId) =>
+      this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.joinerPatience, now),
+    )
   }
 
   private givingUpNewcomers(move: Move, { record }: Sight): readonly Intent[] {
@@ -686,7 +757,7 @@ export function objectionTo(
       const kept = hostIds.find((hostId) => isKept(record, hostId, generationOf(hostId, peers)))
       if (kept !== undefined) return `the removal of ${nameIn(record, kept)} was cancelled`
       const least = autoReplaceAfter * SECOND - CUT_SPREAD
-      const fresh = hostIds.find((hostId) => (peers.downFor(hostId, now) ?? 0) < least)
+      const fresh = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < least)
       return fresh && `${nameIn(record, fresh)} has not been down for long enough here`
     }
     case 'rebalance':

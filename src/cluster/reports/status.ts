@@ -84,7 +84,12 @@ export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView)
     digest: held?.digest ?? null,
     settled: waitingFor.length === 0,
     waitingFor,
-    nodes: nodesOf(view, knownRing(view, held), keyspace),
+    // Without a record every node counts as normal, but this one is not yet in the ring that exists.
+    nodes: nodesOf(view, knownRing(view, held), keyspace).map((node) =>
+      ring?.awaitsRecord === true && node.hostId === view.self
+        ? { ...node, state: 'joining' }
+        : node,
+    ),
   }
 }
 

@@ -53,6 +53,8 @@ export class Roster {
   private isFull = false
   /** When the table last changed, for repairs that wait for quiet. */
   changedAt: Millis = 0
+  /** Counts the changes that emit no event, because the member was absent before and after. */
+  silentChanges = 0
 
   constructor(parts: RosterParts, membersMax: number) {
     this.parts = parts
@@ -93,6 +95,7 @@ export class Roster {
     if (present) this.noLongerPresent(row, now)
     else this.remember(row, now)
     if (present || (isGone(member.state) && !known && isNews)) this.say(row, member.state, [])
+    else this.silentChanges++
     this.parts.rumors.spread(row, NEWS.introduction)
     return row
   }
@@ -192,6 +195,7 @@ export class Roster {
     this.members.set(row, 'left', this.members.incarnation(row), now)
     this.members.backdate(row, since)
     this.remember(row, now)
+    this.silentChanges++
   }
 
   /** Drops a tombstone that is old enough and that every member has. */
@@ -200,6 +204,7 @@ export class Roster {
     this.parts.rumors.forget(row)
     this.parts.edges.forget(row)
     this.members.drop(row)
+    this.silentChanges++
     this.parts.counters.add('tombstones.dropped')
   }
 

@@ -36,6 +36,11 @@ export class ClusterIdentity {
     return this.own
   }
 
+  /** Whether this node, while it had no ring, accepted a message from a member of one. */
+  get hasHeardOfRing(): boolean {
+    return this.heard !== 0
+  }
+
   join(id: string): void {
     this.own = id.slice(0, ID_DIGITS)
     this.mark = markOf(this.name, this.own)

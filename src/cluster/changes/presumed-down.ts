@@ -1,0 +1,42 @@
+/**
+ * Persists the members that count as down although gossip has discarded its entries for them, as
+ * it does after an outage longer than `tombstoneFloor`. Otherwise the next restart would leave a
+ * dead member unknown, and autoReplace could not tell it from one that has left on purpose.
+ */
+import type { Millis } from '../../base/machine.js'
+import type { HostId } from '../../gossip/identity.js'
+import { hostIdsBytes, ringKeys } from '../durable-ring.js'
+import type { Peers } from '../peers.js'
+import type { RingOutbox } from '../ring-outbox.js'
+
+/** The list shrinks with each member that is met, so it is not rewritten every time. */
+const WRITE_INTERVAL_MS: Millis = 60_000
+
+interface Deps {
+  readonly outbox: RingOutbox
+  readonly peers: Peers
+}
+
+export class PresumedDownStore {
+  private readonly deps: Deps
+  private hostIds: readonly HostId[]
+  private stored: readonly HostId[]
+  private nextWriteAt: Millis = 0
+
+  constructor(deps: Deps, discarded: readonly HostId[], stored: readonly HostId[]) {
+    this.deps = deps
+    this.hostIds = discarded
+    this.stored = stored
+  }
+
+  /** Writes the list if it has changed. Gossip keeps a member that was met for days, so a late write does no harm. */
+  persist(now: Millis): void {
+    if (now < this.nextWriteAt) return
+    const { outbox, peers } = this.deps
+    this.hostIds = this.hostIds.filter((hostId) => peers.downtime.isPresumedDown(hostId))
+    if (this.hostIds.join() === this.stored.join()) return
+    this.stored = this.hostIds
+    this.nextWriteAt = now + WRITE_INTERVAL_MS
+    outbox.persist(ringKeys.presumedDown, hostIdsBytes(this.hostIds))
+  }
+}

@@ -1,0 +1,221 @@
+/** Regression tests for the changes that nodes request by themselves, after outages and partitions. */
+import { describe, expect, test } from '@jest/globals'
+import { withDefaults } from '../../src/base/settings.js'
+import { Node } from '../../src/cluster/node.js'
+import { ringSettings } from '../../src/cluster/ring-settings.js'
+import type { VirtualHost } from '../../simulations/host.js'
+import { World } from '../../simulations/world.js'
+import {
+  founded,
+  heal,
+  intend,
+  joiner,
+  keyspace,
+  membersIn,
+  part,
+  recordOf,
+  ringOf,
+  settle,
+} from './ring-story.js'
+import { nth, tales } from './story.js'
+
+const [SECOND, MINUTE, HOUR] = [1000, 60_000, 3_600_000]
+const JOINER_TIMEOUT_MS = 40 * SECOND
+const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300' }
+
+/** Four nodes and a keyspace with three replicas. Nodes in `slow` never finish streaming. */
+function createRing(settings: Readonly<Record<string, string>> = {}) {
+  const timeouts = withDefaults(ringSettings, { joinerPatience: JOINER_TIMEOUT_MS })
+  const { world, hosts } = founded(4, {
+    seed: 1,
+    keepsData: true,
+    make: (options, now) => new Node({ ...options, ringSettings: timeouts }, now),
+  })
+  const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
+  keyspace(world, hosts)
+  for (const [name, value] of Object.entries(settings))
+    intend(world, n1, { kind: 'configure', name, value })
+  settle(world, hosts, ({ config }) => config.length === Object.keys(settings).length)
+
+  const slow = new Set<string>()
+  const stream = (): void => {
+    for (const host of world.live.filter(({ name }) => !slow.has(name)))
+      for (const { move } of host.node?.ringView().copies ?? [])
+        world.tell(host, { kind: 'copied', move })
+    world.after(2 * SECOND, stream)
+  }
+  stream()
+  return {
+    ...{ world, hosts, n1, n4, slow },
+    start: (host: VirtualHost) => world.start(host, world.seedsOf(host)),
+    stop: (host: VirtualHost) => {
+      world.tell(host, { kind: 'drain' })
+      world.run(2 * SECOND)
+      world.crash(host)
+    },
+    bans: () => recordOf(n1).banned.map(({ name, as }) => `${name} ${as}`),
+  }
+}
+
+describe('autoReplace', () => {
+  test('does not count a full shutdown as downtime, and counts the time after it', () => {
+    const { world, hosts, start, stop, bans } = createRing(AUTO_REPLACE)
+    hosts.toReversed().forEach(stop)
+    world.run(HOUR)
+    hosts.slice(0, 3).forEach(start)
+    world.run(4 * MINUTE)
+    expect(bans()).toEqual([])
+    world.run(1.5 * MINUTE)
+    expect(bans()).toEqual(['n4 removed'])
+  })
+
+  test('does not count a pause of all voters as downtime', () => {
+    const { world, n4, stop, bans } = createRing(AUTO_REPLACE)
+    stop(n4)
+    for (const host of world.live) world.stall(host, 10 * MINUTE)
+    world.run(11 * MINUTE)
+    expect(bans()).toEqual([])
+  })
+
+  test.each([1, 80])(
+    'removes a node that died in a power cut of %i h, also if all voters restart again',
+    (hours) => {
+      const { world, hosts, start, bans } = createRing(AUTO_REPLACE)
+      for (const downtime of [hours * HOUR, SECOND]) {
+        for (const host of hosts) world.crash(host)
+        world.run(downtime)
+        hosts.slice(0, 3).forEach(start)
+        world.run(20 * SECOND)
+      }
+      world.run(5.5 * MINUTE)
+      expect(bans()).toEqual(['n4 removed'])
+    },
+  )
+
+  test('keeps a node that left on purpose, also after gossip has forgotten it', () => {
+    const { world, hosts, n4, start, bans } = createRing(AUTO_REPLACE)
+    world.tell(n4, { kind: 'leave' })
+    world.run(5 * SECOND)
+    for (const host of hosts) world.crash(host)
+    world.run(80 * HOUR)
+    hosts.slice(0, 3).forEach(start)
+    world.run(6 * MINUTE)
+    expect(bans()).toEqual([])
+  })
+
+  test('removes a node whose replacement died while streaming', () => {
+    const { world, n4, slow, start, bans } = createRing(AUTO_REPLACE)
+    world.crash(n4)
+    const n5 = Object.assign(world.add('n5'), { replaces: 'n4' })
+    slow.add('n5')
+    start(n5)
+    world.run(30 * SECOND)
+    world.crash(n5)
+    world.run(5.5 * MINUTE)
+    expect(bans().sort()).toEqual(['n4 removed', 'n5 cancelled'])
+  })
+})
+
+describe('a join that is still streaming', () => {
+  function createJoin() {
+    const ring = createRing()
+    ring.slow.add('n5')
+    const n5 = joiner(ring.world, 'n5')
+    return { ...ring, n5 }
+  }
+
+  test('is not cancelled because one voter cannot reach the joiner', () => {
+    const { world, n1, n4, n5, bans } = createJoin()
+    world.network.passes = (...link) => !(link.includes(n4) && link.includes(n5))
+    world.run(10 * SECOND)
+    joiner(world, 'n6')
+    world.run(2 * JOINER_TIMEOUT_MS)
+    expect(membersIn(recordOf(n1))).toContain('n5 joining')
+    expect(bans()).toEqual([])
+  })
+
+  test('is not cancelled by a voter that returns from a partition', () => {
+    const { world, n4, bans } = createJoin()
+    world.run(10 * SECOND)
+    joiner(world, 'n6')
+    world.run(10 * SECOND)
+    part(world, [n4])
+    world.run(2 * JOINER_TIMEOUT_MS)
+    expect(ringOf(n4).own).toEqual([])
+    heal(world)
+    world.run(20 * SECOND)
+    expect(bans()).toEqual([])
+  })
+
+  test('is not cancelled by a replacement that starts while the joiner pauses', () => {
+    const { world, n1, n5, start, bans } = createJoin()
+    world.run(10 * SECOND)
+    world.stall(n5, 100)
+    start(Object.assign(world.add('n6'), { replaces: 'n5' }))
+    world.run(40 * SECOND)
+    expect(membersIn(recordOf(n1))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5 joining'])
+    expect(bans()).toEqual([])
+  })
+
+  test('is cancelled after the timeout if the joiner restarts at once with an empty disk', () => {
+    const { world, n5, start, bans } = createJoin()
+    world.run(10 * SECOND)
+    world.crash(n5)
+    world.loseDisk(n5)
+    start(n5)
+    world.run(JOINER_TIMEOUT_MS + 20 * SECOND)
+    expect(bans()).toEqual(['n5 cancelled'])
+  })
+})
+
+describe('after a node has changed its address, a node with its name and an empty disk', () => {
+  test.each([
+    ['replaces it if it has the new address', true, ['n4 replaced']],
+    ['does not replace it if it has the former address', false, []],
+  ])('%s', (_, hasNewAddress, expected) => {
+    const { world, n4, start, stop, bans } = createRing()
+    const formerAddress = n4.address
+    stop(n4)
+    world.move(n4, '10.9.9.9:7946')
+    start(n4)
+    world.run(10 * SECOND)
+    stop(n4)
+    world.loseDisk(n4)
+    if (!hasNewAddress) world.move(n4, formerAddress)
+    start(n4)
+    world.run(30 * SECOND)
+    expect(bans()).toEqual(expected)
+  })
+})
+
+test('an ephemeral ring replaces a dead member although a keyspace has only two replicas', () => {
+  const { world, hosts } = founded(3, {
+    seed: 1,
+    make: (options, now) => new Node({ ...options, ephemeral: true }, now),
+  })
+  keyspace(world, hosts, 2)
+  world.crash(nth(hosts, 2))
+  joiner(world, 'n4')
+  settle(world, world.live, (record) => membersIn(record).join() === 'n1,n2,n4', 30 * SECOND)
+})
+
+test('a stored verdict of a restarted node does not make others declare a slow member down', () => {
+  const world = new World({ seed: 1 })
+  const hosts = world.boot(6)
+  const isolated = nth(hosts, 5)
+  world.run(10 * SECOND)
+  const delay = { kind: 'uniform', from: 200, to: 210 } as const
+  world.network.links.override({ from: ['n3'], link: { delay } })
+  world.run(MINUTE)
+  const from = world.now
+  part(world, [isolated])
+  world.run(2 * MINUTE)
+  world.crash(isolated)
+  heal(world)
+  world.start(isolated, [nth(hosts, 0).address])
+  world.run(20 * SECOND)
+  const verdicts = tales(world, 'member.down').filter(
+    ({ at, by, event }) => at > from && by !== 'n6' && event.member.name === 'n3',
+  )
+  expect(verdicts).toEqual([])
+})

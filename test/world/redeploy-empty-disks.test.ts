@@ -1,0 +1,54 @@
+/**
+ * A rolling redeploy in which every node restarts with an empty disk. The next node is stopped as
+ * soon as the previous one claims to be back, so any premature claim costs the ring its quorum.
+ */
+import { expect, test } from '@jest/globals'
+import { known } from '../../src/base/assert.js'
+import type { Node } from '../../src/cluster/node.js'
+import { sample } from '../soak.js'
+import { founded, membersIn, recordOf, settle } from './ring-story.js'
+
+const POLL_INTERVAL_MS = 0.25
+
+type Gate = (node: Node, now: number) => boolean
+
+const allAreUpAndNormal: Gate = (node, now) => {
+  const { nodes } = node.status(now)
+  return nodes.filter((it) => it.liveness === 'up' && it.state === 'normal').length === 3
+}
+
+/** Like `/readyz`, which also waits for a first peer. */
+const isReady: Gate = (node, now) => node.view(now).members.length > 1 && !node.isTakingOver
+
+function redeploy(seed: number, isBack: Gate): { resets: number | undefined; members: string[] } {
+  const { world, hosts } = founded(3, { seed })
+  world.run(5000)
+  for (const host of hosts) {
+    world.tell(host, { kind: 'drain' })
+    world.run(1000)
+    world.crash(host)
+    world.loseDisk(host)
+    world.run(3000)
+    const node = world.start(host, world.seedsOf(host))
+    const isDone = (): boolean => isBack(node, world.now)
+    // The first moments are polled closely, because the node then knows least.
+    known(world.until(isDone, 50, POLL_INTERVAL_MS) ?? world.until(isDone, 60_000, 5), 'its return')
+  }
+  settle(world, hosts, ({ locks }) => locks?.before.length === 0, 60_000)
+  const record = recordOf(known(hosts[0], 'a host'))
+  expect(record.banned.map(({ as }) => as)).toEqual(['replaced', 'replaced', 'replaced'])
+  return { resets: record.locks?.resets, members: membersIn(record) }
+}
+
+const seeds = Array.from({ length: sample(50, 2) }, (_, index) => index + 1)
+
+test.each(seeds)('a redeploy that waits for three UN nodes keeps the ring (seed %i)', (seed) => {
+  expect(redeploy(seed, allAreUpAndNormal).members).toEqual(['n1', 'n2', 'n3'])
+})
+
+test.each(seeds)(
+  'a redeploy that waits for readiness also keeps the lock state (seed %i)',
+  (seed) => {
+    expect(redeploy(seed, isReady)).toEqual({ resets: 0, members: ['n1', 'n2', 'n3'] })
+  },
+)
