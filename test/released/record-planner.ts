@@ -45,12 +45,17 @@ const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
     { kind: 'alter', name: 'shop', replication: network({ dc1: 0 }) },
   ],
   5: [
+    { kind: 'create', name: 'logs', replication: simple(3) },
     { kind: 'remove', hostIds: [idOf('n2')], loseData: false },
     { kind: 'create', name: 'shop', replication: simple(1) },
   ],
   7: [
     { kind: 'join', who: newcomer('n99', 4, FEATURES) },
     { kind: 'remove', hostIds: [idOf('n99')], loseData: false },
+  ],
+  9: [
+    { kind: 'create', name: 'shop', replication: simple(3) },
+    { kind: 'join', who: newcomer('n99', 150, FEATURES) },
   ],
 }
 
