@@ -43,32 +43,8 @@ type Node struct {
 	// Spans in which the process did not run, for judging what a paused holder may do.
 	pauses [][2]int64
 	slow   atomic.Int32
-	// Whether it is to run the released build, and since when it has run which one.
-	old    atomic.Bool
-	builds []build
-}
-
-type build struct {
-	since int64
-	isOld bool
-}
-
-// ranOld says whether an agent was of the released build at a time, whose known faults are no news.
-func (c *Cluster) ranOld(name string, at int64) bool {
-	isOld := false
-	for _, node := range c.nodes {
-		if node.name != name {
-			continue
-		}
-		node.mu.Lock()
-		for _, each := range node.builds {
-			if each.since <= at {
-				isOld = each.isOld
-			}
-		}
-		node.mu.Unlock()
-	}
-	return isOld
+	// Whether the agent runs the released build at its next start.
+	old atomic.Bool
 }
 
 // Cluster is the agents of one run, and what happened to them.
@@ -125,7 +101,7 @@ func (c *Cluster) open(count, all int) {
 		node.skew(c.usual(node))
 		node.bare = i > count-c.options.bare && (i <= count || c.options.bare == count)
 		// A ring that the released build has founded is the one that an upgrade meets.
-		node.old.Store(slices.Contains(c.options.faults, "release"))
+		node.old.Store(slices.Contains(c.options.faults, "release") || c.options.mixed && i%2 == 1)
 		c.nodes = append(c.nodes, node)
 	}
 	if c.options.join {
@@ -268,7 +244,6 @@ func (c *Cluster) start(node *Node) error {
 	}
 	exited := make(chan struct{})
 	node.cmd, node.wanted, node.exited = cmd, true, exited
-	node.builds = append(node.builds, build{now(), node.old.Load()})
 	go c.watch(node, cmd, exited)
 	return nil
 }

@@ -458,10 +458,6 @@ func (l *Locks) check() []Violation {
 					promise := "two grants of one name are never valid at the same time"
 					if a.Told > 0 && a.Told <= b.From {
 						promise = "a command has ended before another program gets its lock"
-						if l.c.ranOld(a.Node, a.From) {
-							l.c.excuse("the released build leaves a command too little time to end")
-							continue
-						}
 					}
 					if slow := late.near(b.From); overlap < slow {
 						l.c.excuse("the judge stood still, and may have noticed an end too late")

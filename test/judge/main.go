@@ -34,6 +34,7 @@ type Options struct {
 	skew     time.Duration
 	murmur   string
 	released string
+	mixed    bool // every other agent runs the released build for the whole run
 	share    string
 	faults   []string
 }
@@ -171,8 +172,8 @@ func (o Options) fits(fault string) bool {
 	switch fault {
 	case "twin":
 		return o.bare > 0
-	case "release": // It knows no such agents.
-		return o.bare == 0 && o.released != ""
+	case "release":
+		return o.released != "" && !o.mixed
 	case "empty", "earlier", "full":
 		return o.bare < o.nodes
 	case "clock": // Tokens grow from one ring to the next "as long as no host's clock is set back".
@@ -188,12 +189,13 @@ func drawn() *Cluster {
 	flag.StringVar(&o.kind, "kind", "rows", "texts, locks, rows or shares")
 	flag.Float64Var(&o.rate, "rate", 10, "requests a second that all clients together begin")
 	flag.IntVar(&o.seconds, "seconds", 60, "how long there are faults")
-	flag.IntVar(&o.nodes, "nodes", 0, "3 or 5 agents that found the ring; 0: the seed says")
+	flag.IntVar(&o.nodes, "nodes", 0, "number of agents that bootstrap the ring; 0 lets the seed choose 3 or 5")
 	flag.IntVar(&o.ttl, "ttl", 0, "--lock-ttl in milliseconds; 0: the seed says")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data directories, and what was logged although nothing was found")
 	flag.DurationVar(&o.skew, "skew", 0, "how far the wall clock of the first host is wrong all the time, such as 2s")
 	flag.StringVar(&o.murmur, "murmur", "dist/murmur.js", "the command that is judged")
 	flag.StringVar(&o.released, "released", "", "the command of a released build, for the fault release")
+	flag.BoolVar(&o.mixed, "mixed", false, "run every other agent with the released build")
 	given := flag.String("faults", "", strings.Join(all, ",")+",alter or none; by default the seed says")
 	flag.IntVar(&o.bare, "ephemeral", -1, "how many of these agents keep nothing; by default the seed says")
 	mode := flag.String("join", "", "yes: the ring begins with --new and --join, and is encrypted; no; by default the seed says")
@@ -235,6 +237,10 @@ func drawn() *Cluster {
 			fmt.Fprintln(os.Stderr, "judge: no such fault:", each)
 			os.Exit(2)
 		}
+	}
+	if o.mixed && o.released == "" {
+		fmt.Fprintln(os.Stderr, "judge: --mixed needs --released")
+		os.Exit(2)
 	}
 	if workloads[o.kind] == nil {
 		fmt.Fprintln(os.Stderr, "judge: no such kind:", o.kind)

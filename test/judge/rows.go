@@ -173,10 +173,6 @@ func (r *Rows) write(node *Node, key, kind string) {
 	}
 	op.Why = r.failed(answer)
 	isNothing := op.Why == "kv.unavailable" || answer.refused()
-	if isNothing && r.c.ranOld(node.name, op.Call) {
-		r.c.excuse("the released build may say that nothing was done where something was")
-		isNothing = false
-	}
 	op.Done, op.Ret = "open", open
 	if isNothing {
 		op.Done = "nothing"

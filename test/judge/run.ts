@@ -9,7 +9,7 @@ import process from 'node:process'
 import { builtFrom } from '../../bench/released.js'
 
 /** The release whose agents are among the faults. */
-const RELEASED = '1ad6ef40'
+const RELEASED = 'c9db32be'
 const here = import.meta.dirname
 const root = join(here, '../..')
 const folder = join(root, '.murmur/judge')

@@ -230,10 +230,6 @@ func (s *Shares) check() []Violation {
 					promise = "the old owner has ended its work before the new one starts"
 					if a.stop > b.start {
 						promise = "`stop` is called only while the program holds the lock of the part"
-						if s.c.ranOld(a.node, a.start) {
-							s.c.excuse("the released build calls `stop` after a late answer")
-							continue
-						}
 					}
 				}
 				found = append(found, Violation{promise, fmt.Sprintf("%s has part %d (token %d) from %.3f, signal %.3f, stop %.3f to %.3f; %s (token %d) from %.3f",

@@ -316,10 +316,6 @@ func (t *Texts) check() []Violation {
 	found := t.strange
 	by := map[string][]porcupine.Operation{}
 	for _, op := range t.ops {
-		if op.Kind == "watch" && t.c.ranOld(op.Node, op.Call) {
-			t.c.excuse("the released build answers blocking queries from memory")
-			continue
-		}
 		by[op.Key] = append(by[op.Key], porcupine.Operation{ClientId: len(by[op.Key]), Input: op, Call: op.Call, Output: op.Done, Return: op.Ret})
 	}
 	for key, ops := range by {
