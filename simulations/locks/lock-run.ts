@@ -116,7 +116,7 @@ class LockRun {
     const { world, checks } = this
     checks.look()
     const copied = host.node?.locks.copied ?? 0
-    if (copied === 0 || !world.committees.hear(host.hostId, copied)) return
+    if (copied === 0 || world.isBehind(host) || !world.committees.hear(host.hostId, copied)) return
     checks.count('committees copied')
     world.announce()
   }
