@@ -1,0 +1,427 @@
+/**
+ * Runs the lock simulator and records what the real classes do to one lock as steps of locks.pml.
+ *
+ * It wraps their methods, private ones included, so it must be loaded in a bundle of its own. Some
+ * steps count only in hindsight, such as a reply that arrives in time or a write that finishes.
+ * They are recorded as tentative where they happen, and confirmed once something depends on them.
+ */
+/* oxlint-disable typescript/dot-notation -- index notation reaches private members, with types */
+import { known } from '../../src/base/assert.js'
+import { Claims, Lease } from '../../src/cluster/locks/claims.js'
+import type { BodyOf } from '../../src/cluster/locks/lock-message.js'
+import type { LockValue, SessionId } from '../../src/cluster/locks/lock.js'
+import { Voter } from '../../src/cluster/locks/voter.js'
+import { majority, type LockVoters } from '../../src/cluster/record/record.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import type { Violation } from '../../simulations/checks/check.js'
+import { microsOf } from '../../simulations/clock.js'
+import { Committees } from '../../simulations/locks/committees.js'
+import { drawLocks } from '../../simulations/locks/draw-locks.js'
+import { runLocks } from '../../simulations/locks/lock-run.js'
+import { isPromised } from '../../simulations/locks/lock-scenario.js'
+import { LockWorld, type VirtualLockHost } from '../../simulations/locks/lock-world.js'
+import { REQUEST_SLOTS, TRANSFER_SLOTS, type Operation, type Step } from './steps.js'
+
+const LOCK = 'lock 1'
+/** PROPOSERS of trace.pml. Agent n has the leases n + 1, n + 1 + AGENTS, and so on. */
+const AGENTS = 7
+
+interface Entry {
+  readonly op: Operation
+  x: number
+  y: number
+  z: number
+  readonly at: number
+  readonly position: number
+  isConfirmed: boolean
+  /** Steps that were placed directly after this one in hindsight. */
+  readonly followers: Step[]
+}
+
+/** An accept request. It occupies a slot of `inFlight` until its last delivery. */
+interface Proposal {
+  readonly sent: Entry
+  readonly deliveries: Entry[]
+  readonly lastDeliveryTo: Map<HostId, Entry>
+}
+
+interface Agent {
+  readonly index: number
+  record: number
+  config: number
+  lease: number
+  hasStarted: boolean
+  /** The steps since the last restart that may have written the register to disk. */
+  writes: { readonly acceptedAt: number; readonly entry: Entry }[]
+  startVoting?: Entry
+  proposal?: Proposal
+}
+
+class Recording {
+  world: LockWorld | undefined
+  readonly entries: Entry[] = []
+  /** The number in the specification of each ring record. */
+  readonly records = new Map<LockVoters, number>()
+  readonly leases = new Map<string, number>()
+  readonly proposals = new Map<string, Proposal>()
+  readonly allProposals: Proposal[] = []
+  readonly replies = new Map<string, Entry>()
+  readonly renewals = new Map<string, { readonly entry: Entry; readonly votesFrom: number }>()
+  readonly revocations = new Map<SessionId, Entry>()
+  readonly sentStates = new Map<string, Entry>()
+  readonly receivedStates = new Map<object | undefined, Entry>()
+  transfers = 0
+  /** The newest ring record. */
+  private ring = 0
+  /** By host ID. An ephemeral agent gets new IDs, and keeps its index. */
+  private readonly indexes = new Map<HostId, number>()
+  private readonly agents: Agent[] = Array.from({ length: AGENTS }, (_, index) => {
+    return { index, record: 0, config: 0, lease: index + 1, hasStarted: false, writes: [] }
+  })
+
+  add(op: Operation, x = 0, y = 0, z = 0): Entry {
+    const [at, position] = [this.world?.now ?? 0, this.entries.length]
+    const entry = { op, x, y, z, at, position, isConfirmed: true, followers: [] }
+    this.entries.push(entry)
+    return entry
+  }
+
+  addTentative(op: Operation, x = 0, y = 0): Entry {
+    return Object.assign(this.add(op, x, y), { isConfirmed: false })
+  }
+
+  get hosts(): readonly VirtualLockHost[] {
+    return known(this.world, 'a started world').hosts
+  }
+
+  getAgent(hostId: HostId): Agent {
+    const index = this.indexes.get(hostId) ?? this.hosts.findIndex((h) => h.hostId === hostId)
+    this.indexes.set(hostId, index)
+    return known(this.agents[index], 'an agent')
+  }
+
+  toBitSet(hostIds: readonly HostId[]): number {
+    return hostIds.reduce((set, hostId) => set | (1 << this.getAgent(hostId).index), 0)
+  }
+
+  toValue({ holder }: LockValue): number {
+    return holder === null ? 0 : known(this.leases.get(leaseKey(holder.session)), 'a lease')
+  }
+
+  addRecord(seats: LockVoters, isEphemeral = false): void {
+    const members = this.toBitSet(seats.voters)
+    if (this.records.size === 0) this.add('start', members)
+    else if (seats.began === seats.since) {
+      this.ring = 2 * (Math.ceil(this.ring / 2) + 1)
+      this.add('recover', members, Number(isEphemeral))
+    } else {
+      this.ring++
+      this.add(seats.before.length > 0 ? 'startReconfiguration' : 'endReconfiguration', members)
+    }
+    this.records.set(seats, this.ring)
+  }
+
+  endLease(agent: Agent, isRestart: boolean): void {
+    this.add('endLease', agent.index, Number(isRestart))
+    agent.lease += AGENTS
+  }
+
+  /** A paused process has not noticed yet that its lease has expired. Returns whether it has. */
+  endLeaseIfExpired({ node, clock, hostId }: VirtualLockHost): boolean {
+    const now = clock.at(microsOf(known(this.world, 'a started world').now))
+    const isExpired = node?.locks['claims']['lease'].isOver(now) === true
+    if (isExpired) this.endLease(this.getAgent(hostId), false)
+    return isExpired
+  }
+
+  endGracePeriod(agent: Agent): void {
+    for (const host of this.hosts) this.endLeaseIfExpired(host)
+    this.add('endGracePeriod', agent.index)
+  }
+
+  /** Compares an acceptor's register, and notes which step could have written it to disk. */
+  checkRegister(voter: Voter, write?: Entry): void {
+    const agent = this.getAgent(voter['self'])
+    const { at, value } = voter['registers'].get(LOCK)
+    this.add('checkRegister', agent.index, toBallot(at), this.toValue(value))
+    if (value.holder === null)
+      agent.writes.push({ acceptedAt: 0, entry: this.addTentative('erase', agent.index) })
+    else if (write !== undefined) agent.writes.push({ acceptedAt: at, entry: write })
+  }
+
+  /** Returns the confirmed steps, with a slot of `inFlight` assigned to each accept request. */
+  finish(): Step[] {
+    const usedUntil = Array.from({ length: REQUEST_SLOTS }, () => -1)
+    for (const { sent, deliveries } of this.allProposals) {
+      const slot = usedUntil.findIndex((last) => last < sent.position)
+      if (slot < 0) throw new Error(`more than ${REQUEST_SLOTS} accept requests are in flight`)
+      usedUntil[slot] = (deliveries.at(-1) ?? sent).position
+      for (const entry of [sent, ...deliveries]) entry.y = slot
+    }
+    return this.entries.flatMap(({ op, x, y, z, at, isConfirmed, followers }) =>
+      isConfirmed ? [{ op, x, y, z, at }, ...followers] : followers,
+    )
+  }
+}
+
+interface Trace {
+  readonly steps: readonly Step[]
+  /** What the simulator's own checks found. */
+  readonly violations: readonly Violation[]
+}
+
+let recording = new Recording()
+
+/** Returns the trace of a seed, or undefined if its scenario is outside the specification. */
+export function recordTrace(seed: number): Trace | undefined {
+  const scenario = drawLocks(seed)
+  if (!isPromised(scenario) || scenario.texts.writers > 0) return undefined
+  recording = new Recording()
+  const { violations } = runLocks(scenario, seed)
+  return { steps: recording.finish(), violations }
+}
+
+const leaseKey = ({ host, generation, number }: SessionId): string =>
+  [host, generation, number].join()
+
+/** The simulator's wall clock starts at this ballot. */
+const FIRST_CLOCK_BALLOT = (1_700_000_000_000 - Date.UTC(2020, 0)) * 128
+
+/** Moves the ballots that come from the wall clock into Promela's 32 bits, keeping their order. */
+function toBallot(ballot: number): number {
+  return ballot < FIRST_CLOCK_BALLOT ? ballot : ballot - FIRST_CLOCK_BALLOT + 2 ** 30
+}
+
+/** Wraps a method. `observe` runs before it, and may return a function that runs after it. */
+function wrap<Self, Args extends unknown[], Result>(
+  method: (this: Self, ...args: Args) => Result,
+  observe: (self: Self, ...args: Args) => (() => void) | undefined,
+): (this: Self, ...args: Args) => Result {
+  return function (...args) {
+    const after = observe(this, ...args)
+    const result = method.apply(this, args)
+    after?.()
+    return result
+  }
+}
+
+// ---- The ring and the hosts ----
+
+const world = LockWorld.prototype
+
+world['start'] = wrap(world['start'], (self: LockWorld) => {
+  if (recording.world !== undefined) return
+  recording.world = self
+  recording.addRecord(self.committees.newest)
+})
+
+world['crash'] = wrap(world['crash'], (_, { node, hostId }) => {
+  if (node !== undefined) recording.endLease(recording.getAgent(hostId), true)
+})
+
+world['renew'] = wrap(world['renew'], (_, { hostId }) => {
+  const agent = recording.getAgent(hostId)
+  recording.add('replace', agent.index)
+  Object.assign(agent, { record: 0, hasStarted: false, writes: [] })
+})
+
+world['foundAnew'] = wrap(world['foundAnew'], (self: LockWorld) => () => {
+  recording.addRecord(self.committees.newest, true)
+})
+
+const ring = Committees.prototype
+
+ring['follow'] = wrap(ring['follow'], (self: Committees) => () => recording.addRecord(self.newest))
+
+// ---- Acceptors ----
+
+const acceptor = Voter.prototype
+
+acceptor['seat'] = wrap(acceptor['seat'], (self: Voter, seats) => {
+  const agent = recording.getAgent(self['self'])
+  if (self['seats'] === undefined && agent.hasStarted) {
+    // The registers on a disk from before a recovery count for nothing.
+    const isObsolete = seats.resets > self['status'].resets
+    const { at, value } = self['registers'].get(LOCK)
+    const write = agent.writes.findLast(({ acceptedAt }) => acceptedAt === (isObsolete ? 0 : at))
+    if (write !== undefined) Object.assign(write.entry, { isConfirmed: true, z: 1 })
+    if (!isObsolete) recording.add('checkDisk', agent.index, toBallot(at), recording.toValue(value))
+    recording.add('restart', agent.index)
+    agent.writes = []
+  }
+  agent.hasStarted = true
+  const record = known(recording.records.get(seats), 'a ring record')
+  if (record !== agent.record) recording.add('learn', agent.index, record)
+  agent.record = record
+  return () => recording.checkRegister(self)
+})
+
+acceptor['settle'] = wrap(acceptor['settle'], (self: Voter) => {
+  const agent = recording.getAgent(self['self'])
+  // The specification's first configuration votes from the start. 'storing' retries a write.
+  if (agent.record === 0 || self['phase'] === 'storing') return
+  if (self['phase'] !== 'copying') recording.endGracePeriod(agent)
+  agent.startVoting = recording.addTentative('startVoting', agent.index)
+})
+
+acceptor['vote'] = wrap(acceptor['vote'], (self: Voter) => {
+  const { startVoting } = recording.getAgent(self['self'])
+  if (startVoting !== undefined) startVoting.isConfirmed = true
+})
+
+function stateKey(from: HostId, to: Agent, record: number, state: BodyOf<'copied'>): string {
+  const ballots = state.registers.map(({ at }) => at)
+  return [from, to.index, Math.ceil(record / 2), state.votes, state.floor, ...ballots].join()
+}
+
+acceptor['sendCopy'] = wrap(acceptor['sendCopy'], (self: Voter, to) => {
+  const letters = self['outbox']['letters']
+  const count = letters.length
+  return () => {
+    const body = letters[count]?.body
+    if (body?.kind !== 'copied') return
+    const agent = recording.getAgent(self['self'])
+    recording.endGracePeriod(agent)
+    const key = stateKey(self['self'], recording.getAgent(to), agent.record, body)
+    recording.sentStates.set(key, recording.addTentative('sendState', agent.index))
+  }
+})
+
+acceptor['takeCopy'] = wrap(acceptor['takeCopy'], (self: Voter, from, state) => {
+  const { writes } = self['status']
+  return () => {
+    if (self['status'].writes === writes) return
+    const agent = recording.getAgent(self['self'])
+    const key = stateKey(from, agent, agent.record, state)
+    const sent = known(recording.sentStates.get(key), 'the sender of a state')
+    if (!sent.isConfirmed) sent.y = recording.transfers++ % TRANSFER_SLOTS
+    sent.isConfirmed = true
+    const received = recording.add('receiveState', agent.index, sent.y)
+    recording.receivedStates.set(self['sources'].get(from), received)
+    const hasLock = state.registers.some(({ name }) => name === LOCK)
+    recording.checkRegister(self, hasLock ? received : undefined)
+  }
+})
+
+acceptor['copyStored'] = wrap(acceptor['copyStored'], (_self, _from, source) => {
+  known(recording.receivedStates.get(source), 'a received state').z = 1
+})
+
+acceptor['prepare'] = wrap(acceptor['prepare'], (self: Voter, from, { name, ballot }, replies) => {
+  const count = replies.atOnce.length
+  return () => {
+    const reply = replies.atOnce[count] ?? replies.onceStored.at(-1)
+    if (name !== LOCK || reply?.kind !== 'state') return
+    const { promised, at } = reply
+    const key = [self['self'], from.host, from.life, self['seats']?.since, ballot, promised, at]
+    if (recording.replies.has(key.join())) return
+    const [p, a] = [recording.getAgent(from.host).index, recording.getAgent(self['self']).index]
+    recording.replies.set(key.join(), recording.addTentative(promised ? 'promise' : 'nack', p, a))
+  }
+})
+
+acceptor['accept'] = wrap(acceptor['accept'], (self: Voter, from, request, { atOnce }) => {
+  const count = atOnce.length
+  return () => {
+    if (request.name !== LOCK || atOnce[count]?.kind === 'outranked') return
+    const key = [from, self['seats']?.since, request.ballot, recording.toValue(request.value)]
+    const proposal = known(recording.proposals.get(key.join()), 'the sender of an accept request')
+    const entry = recording.add('accept', recording.getAgent(self['self']).index)
+    proposal.deliveries.push(entry)
+    proposal.lastDeliveryTo.set(self['self'], entry)
+    recording.checkRegister(self, entry)
+  }
+})
+
+acceptor['renew'] = wrap(acceptor['renew'], (self: Voter, { session, sent }) => {
+  const key = [self['self'], leaseKey(session), Math.floor(sent)].join()
+  if (recording.renewals.has(key)) return
+  const votesFrom = recording.getAgent(self['self']).startVoting?.position ?? 0
+  recording.renewals.set(key, { entry: recording.addTentative('renew'), votesFrom })
+})
+
+acceptor['refuse'] = wrap(acceptor['refuse'], (self: Voter, session, requester) => {
+  const holder = recording.getAgent(session.host)
+  if (requester === session.host || recording.leases.get(leaseKey(session)) !== holder.lease) return
+  if (recording.endLeaseIfExpired(known(recording.hosts[holder.index], 'a host'))) return
+  const { index } = recording.getAgent(self['self'])
+  recording.revocations.set(session, recording.addTentative('revoke', holder.index, index))
+})
+
+acceptor['close'] = wrap(acceptor['close'], (_, session) => {
+  const revocation = recording.revocations.get(session)
+  if (revocation !== undefined) revocation.isConfirmed = true
+})
+
+// ---- Proposers ----
+
+const proposer = Claims.prototype
+
+proposer['seat'] = wrap(proposer['seat'], (self: Claims, seats) => {
+  const agent = recording.getAgent(self['self'])
+  const config = Math.ceil(known(recording.records.get(seats), 'a ring record') / 2)
+  if (config === agent.config) return
+  // The implementation ends its lease after a recovery. The specification would end it again.
+  const previous = self['seats']
+  if (previous !== undefined && seats.resets > previous.resets) recording.endLease(agent, false)
+  recording.add('follow', agent.index, config)
+  agent.config = config
+})
+
+proposer['lose'] = wrap(proposer['lose'], (self: Claims) => {
+  recording.endLease(recording.getAgent(self['self']), false)
+})
+
+proposer['prepare'] = wrap(proposer['prepare'], (self: Claims, attempt) => () => {
+  if (attempt.name === LOCK)
+    recording.add('prepare', recording.getAgent(self['self']).index, toBallot(attempt.ballot))
+})
+
+proposer['propose'] = wrap(proposer['propose'], (self: Claims, { name, ballot, states }, value) => {
+  if (name !== LOCK) return
+  const agent = recording.getAgent(self['self'])
+  const since = self['seats']?.since
+  for (const [voter, { promised, at }] of states) {
+    const key = [voter, self['self'], self.generation, since, ballot, promised, at].join()
+    known(recording.replies.get(key), 'the sender of a reply').isConfirmed = true
+  }
+  if (value.holder !== null) recording.leases.set(leaseKey(value.holder.session), agent.lease)
+  const op = value.holder !== null ? 'acquire' : states.size > 0 ? 'disown' : 'release'
+  const sent = recording.add(op, agent.index)
+  const proposal: Proposal = { sent, deliveries: [], lastDeliveryTo: new Map() }
+  agent.proposal = proposal
+  recording.allProposals.push(proposal)
+  recording.proposals.set([self['self'], since, ballot, recording.toValue(value)].join(), proposal)
+})
+
+proposer['decided'] = wrap(proposer['decided'], (self: Claims, attempt) => () => {
+  const grant = self['held'].get(LOCK)
+  if (attempt.name !== LOCK || (attempt.returns === null && grant === undefined)) return
+  const { index, proposal } = recording.getAgent(self['self'])
+  for (const voter of attempt.accepted)
+    known(proposal?.lastDeliveryTo.get(voter), 'the sender of an accepted reply').z = 1
+  recording.add('handleAccepted', index)
+  if (attempt.returns === null) recording.add('checkToken', index, toBallot(grant?.token ?? 0))
+})
+
+const lease = Lease.prototype
+
+// The specification renews in one step. That step is placed at the first moment when one acceptor
+// of the quorum has received the renewal and all of them vote.
+lease['heard'] = wrap(lease['heard'], (self: Lease) => {
+  const { until } = self
+  return () => {
+    if (self.until === until) return
+    const latestFirst = [...self['answered']].sort(([, a], [, b]) => b - a)
+    const quorum = latestFirst.slice(0, majority(self['voters'].length))
+    const renewals = quorum.map(([voter, sent]) => {
+      const key = [voter, leaseKey(self.id), Math.floor(sent)].join()
+      return known(recording.renewals.get(key), 'the receiver of a renewal')
+    })
+    const first = Math.min(...renewals.map(({ entry }) => entry.position))
+    const position = Math.max(first, ...renewals.map(({ votesFrom }) => votesFrom))
+    const { at, followers } = known(recording.entries[position], 'a step')
+    const y = recording.toBitSet(quorum.map(([voter]) => voter))
+    followers.push({ op: 'renew', x: recording.getAgent(self.id.host).index, y, z: 0, at })
+  }
+})
