@@ -18,7 +18,8 @@ import { hostIdsBytes, ringKeys, type RestoredRing } from '../durable-ring.js'
 import type { RingChange } from '../intent.js'
 import { Requests, type Requested } from './requests.js'
 import { RingEvidence, type RingHearsay } from './ring-evidence.js'
-import { Rules, type Sight } from './rules.js'
+import type { Sight } from './rule-inputs.js'
+import { Rules } from './rules.js'
 import { awaiting, byConcern, isConcerned } from './acks.js'
 import { MovedRows } from './copies.js'
 import { ownChanges } from '../cluster-settings.js'
@@ -192,7 +193,7 @@ export class Chain {
   get isTakingOver(): boolean {
     const record = this.current?.record
     if (record === undefined) return this.isAwaitingRecord
-    if (memberOf(record, this.self) === undefined) return this.rules.isSeekingPlace(record)
+    if (memberOf(record, this.self) === undefined) return this.rules.joinRule.isSeekingPlace(record)
     if (record.moves.some(({ by }) => by === this.self)) return true
     const { voters = [], before = [] } = record.locks ?? {}
     const isNewLockVoter = voters.includes(this.self) && !before.includes(this.self)
