@@ -127,7 +127,7 @@ const IMPORTS =
   'export type Used = [typeof configurationOf, LockError, Agent, AgentEvent, Announcement]\n'
 
 /** Pages that begin with a program, which imports the library as users do. */
-const PAGES = ['README.md', 'docs/clients.md']
+const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md']
 
 function firstProgram(page: string): string {
   const text = /```ts\n(.*?)```/s.exec(readFileSync(page, 'utf8'))?.[1] ?? ''

@@ -4,6 +4,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { events } from '../../src/agent/events/events.js'
 import { routes } from '../../src/client/routes.js'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { FORMER } from '../../src/cli/former-names.js'
@@ -197,7 +198,20 @@ test('the picture is there, and shows a session that happened', () => {
   }
 })
 
-test('the page has the routes of the agent, and no other', () => {
+test('docs/api.md lists exactly the events that an agent emits', () => {
+  const [, section = ''] = /^## events\n([^]*?)^## /m.exec(read('docs/api.md')) ?? []
+  const firstCells = section.match(/^\| `[^|]*/gm) ?? []
+  const listed = firstCells.flatMap((cell) => cell.match(/[\w-]+\.[\w-]+/g) ?? [])
+  expect(listed.sort()).toEqual(Object.keys(events).sort())
+})
+
+test('docs/SUMMARY.md lists every page of the manual', () => {
+  const summary = read('docs/SUMMARY.md')
+  const names = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
+  expect(names.filter((name) => !summary.includes(`](${name})`))).toEqual(['SUMMARY.md'])
+})
+
+test('docs/api.md lists exactly the routes that an agent serves', () => {
   const paths = Object.keys(routes).map((route) => route.replace(/^\w+ /, '').replace(/:\w+/g, '*'))
   const rows = read('docs/api.md').matchAll(/^\| `[A-Z`, ]*(\/[^`?]*)`/gm)
   const listed = [...rows].map(([, path = '']) => path.replace(/[A-Z]+/g, '*'))
