@@ -76,7 +76,7 @@ function typed(world: World, at: VirtualHost, argv: readonly string[]): string {
     world.tell(at, { kind: 'ban', hostId, as: 'left' })
     return ''
   }
-  if (command === 'cluster' && called === 'found') {
+  if (command === 'cluster' && called === 'bootstrap') {
     world.tell(at, { kind: 'found' })
     return ''
   }

@@ -1,5 +1,5 @@
 /** A node with its data plane as one machine of the simulator. Both are the classes that agents run. */
-import { advise } from '../../src/base/advice.js'
+import { createFinding } from '../../src/cluster/reports/finding.js'
 import type { Address, Channel, Effect, Ending, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { KeyValue } from '../../src/rows/requests/key-value.js'
@@ -31,12 +31,7 @@ type Effects = readonly Effect<NodeEvent>[]
 /** The numbers reserved for the questions of one life of a host, so that those of the next are others. */
 const LIFE = 2 ** 32
 
-const FAILING = {
-  code: 'disk.failing',
-  grave: true,
-  what: 'its state could not be written',
-  ...advise('See to its disk.'),
-} as const
+const FAILING = createFinding('disk.failing', { error: 'simulated failure' })
 
 /** What a `DataNode` needs beside the options of its node. */
 export interface DataNodeOptions {

@@ -1,7 +1,7 @@
 /**
- * Advice to an operator as values: tests carry the steps out, the dashboard makes buttons of them, and their
- * sentences follow from them here, so that a command reads the same wherever it is advised. The first step costs
- * nothing; one that gives something up comes after it, with the case in which it is due.
+ * Advice to an operator as values. Tests carry the steps out, the dashboard turns them into buttons,
+ * and their text is rendered here. Steps are ordered by cost: one that gives up data comes last,
+ * with the condition under which it applies.
  */
 import { listed } from './listed.js'
 import {
@@ -18,7 +18,7 @@ import {
 import { sentence } from './sentence.js'
 import { shellWord } from './shell-word.js'
 
-/** What is done. A node is named as commands name it: by its name, or by its host id where names are shared. */
+/** An action. A node is identified by its name, or by its host ID if the name is not unique. */
 export type AdvisedAction =
   /** Starts agents that are down, each with its own data directory. `at` is where one runs without it. */
   | { readonly do: 'start'; readonly nodes: readonly string[]; readonly at?: string }
@@ -29,9 +29,9 @@ export type AdvisedAction =
   | ({ readonly do: 'join'; readonly dataDir?: string } & StartFlags)
   /** Types a command. `on` is the node at whose host; absent: wherever the API of an agent is reached. */
   | { readonly do: 'run'; readonly argv: readonly string[]; readonly on?: string }
-  /** Does nothing, for what follows happens by itself. */
-  | { readonly do: 'wait'; readonly for: string }
-  /** Changes nothing at a node whose disk or vote the others cannot do without now. */
+  /** Waits for something that happens automatically. `parts` is `for` with its commands as values. */
+  | { readonly do: 'wait'; readonly for: string; readonly parts?: readonly MessagePart[] }
+  /** Leaves nodes untouched, because the cluster currently depends on their disks or votes. */
   | { readonly do: 'keep'; readonly nodes: readonly string[] }
   /** Copies the keyring file from one host to others. `isFirst`: those were started without one. */
   | {
@@ -40,19 +40,19 @@ export type AdvisedAction =
       readonly to: readonly string[]
       readonly isFirst?: true
     }
-  /** Lets agents hear each other again: one that seems down may run or hang, and the asked one may itself be cut off. */
+  /** Restores connectivity. A node that seems down may hang, or this agent may be the isolated one. */
   | { readonly do: 'reconnect'; readonly nodes: readonly string[] }
-  /** Follows a section of the runbook, for what a sentence is too short. */
+  /** Follows a procedure in the runbook. */
   | { readonly do: 'read'; readonly section: string }
-  /** Restarts an agent that runs, with other flags where some are given, as soon as the others can do without it. */
+  /** Restarts a running agent, optionally with other flags, once it is safe to stop. */
   | {
       readonly do: 'restart'
       readonly node: string
       readonly flags?: readonly string[]
-      /** Whether there are too few others, who never have a majority without it. */
+      /** Set if the other nodes can never form a quorum without it. */
       readonly halts?: true
     }
-  /** Does something by hand that no command of murmur does, in the words of whoever knows it. */
+  /** A manual action for which there is no command. */
   | {
       readonly do: 'mend'
       readonly how: string
@@ -72,23 +72,23 @@ interface StartFlags {
   readonly more?: readonly string[]
 }
 
-/** The cases in which a step is due: whoever knows the hosts and the plans decides. */
+/** The conditions under which a step applies. Only the operator can tell whether they hold. */
 export const CASES = {
-  running: 'if one runs already',
-  moved: 'if it runs at another address now',
-  'all moved': 'if they run at other addresses now',
-  gone: 'if it never comes back',
-  'each gone': 'for each that never comes back',
-  'all gone': 'if none of them ever comes back',
-  'most gone': 'if most of them never come back',
-  'disk gone': 'if its disk is gone',
-  asks: 'once it asks to join',
-  'all there': 'if all agents that are to begin are in `murmur status`',
-  final: 'once you are sure that no agent goes back to the earlier release',
-  late: 'if that takes longer',
-  refuted: 'if they hold another record',
-  'listed there': 'if that lists this host',
-  unwanted: 'if the change is not wanted any more',
+  running: 'if the agent is already running',
+  moved: 'if it now runs at a different address',
+  'all moved': 'if they now run at different addresses',
+  gone: 'if the node is permanently lost',
+  'each gone': 'for each node that is permanently lost',
+  'all gone': 'if all of them are permanently lost',
+  'most gone': 'if most of them are permanently lost',
+  'disk gone': 'if its disk is lost',
+  asks: 'once the new agent has asked to join',
+  'all there': 'once all initial members are running',
+  final: 'once you are sure that you will not downgrade',
+  late: 'if that takes too long',
+  refuted: 'if they have a different record',
+  'listed there': 'if the output lists this host',
+  unwanted: 'if you no longer want the change',
 } as const
 
 export type AdvisedStep = AdvisedAction & {
@@ -102,7 +102,7 @@ export type AdvisedStep = AdvisedAction & {
 
 /** What stands for a folder that the operator chooses. */
 const EMPTY = 'EMPTY-DIR'
-const CODE = msg`, with the CODE that ${remoteCommand('cluster code')} shows on another host`
+const JOIN_TOKEN_HINT = msg`. Get CODE from ${remoteCommand('cluster join-token')} on another host`
 
 /** The steps of a report, and the same as one text, for answers that have it as `next`. */
 export interface Advice {
@@ -110,7 +110,7 @@ export interface Advice {
   readonly steps: readonly AdvisedStep[]
 }
 
-/** @param given a text asks for handiwork; '' for nothing */
+/** @param given steps; a text becomes a manual step, and '' is skipped */
 export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice {
   const steps = given
     .filter((step) => step !== '')
@@ -120,9 +120,17 @@ export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice
 
 /** A step that the operator carries out by hand, following the text. */
 export function manualStep(text: MessageText): Extract<AdvisedAction, { do: 'mend' }> {
+  return { do: 'mend', how: String(text), ...partsIfNotPlain(text) }
+}
+
+/** A step that waits for what the text describes. */
+export function waitStep(text: MessageText): Extract<AdvisedAction, { do: 'wait' }> {
+  return { do: 'wait', for: String(text), ...partsIfNotPlain(text) }
+}
+
+function partsIfNotPlain(text: MessageText): { parts?: readonly MessagePart[] } {
   const { parts } = toMessage(text)
-  const isPlain = parts.every((part) => typeof part === 'string')
-  return { do: 'mend', how: String(text), ...(!isPlain && { parts }) }
+  return parts.every((part) => typeof part === 'string') ? {} : { parts }
 }
 
 /** Why something cannot be, and what helps. */
@@ -137,9 +145,23 @@ export function sayRefused({ reason, steps = [] }: AdvisedRefusal): string {
   return steps.length === 0 ? reason : `${sentence(reason)} ${sayAll(steps)}`
 }
 
-/** A step with its sentence, for programs that do not know all kinds of steps. */
-export function toldStep(step: AdvisedStep): AdvisedStep & { readonly says: string } {
-  return { ...step, says: say(step) }
+/**
+ * A step as the API and the log show it: with its text in `says`, for clients that do not know its
+ * kind. If the text contains commands or settings, `saysParts` has them as values.
+ */
+export function toldStep(
+  step: AdvisedStep,
+): AdvisedStep & { readonly says: string; readonly saysParts?: readonly MessagePart[] } {
+  const message = describeStep(step)
+  const { parts: saysParts } = partsIfNotPlain(message)
+  return { ...withoutParts(step), says: message.text, ...(saysParts && { saysParts }) }
+}
+
+/** The step with only the fields that version 0.1.0 knows. */
+export function withoutParts(step: AdvisedStep): AdvisedStep {
+  if (step.do !== 'mend' && step.do !== 'wait') return step
+  const { parts, ...plain } = step
+  return parts === undefined ? step : plain
 }
 
 export function sayAll(steps: readonly AdvisedStep[]): string {
@@ -162,9 +184,8 @@ export function describeStep(step: AdvisedStep): Message {
     (each) => each !== undefined,
   )
   const told = joinMessages([...cases, sayAction(step)], ', ')
-  const cost =
-    loses && `: data that only ${loses.length === 1 ? `${loses[0]} has` : 'they have'} is lost`
-  // Handiwork is told in the words of others, which may begin with a name.
+  const cost = loses && `. Data stored only on ${listed(loses)} will be lost`
+  // A manual step may start with a node name, whose case must not change.
   const begun = step.do === 'mend' && cases.length === 0 ? told : capital(told)
   const whole = msg`${begun}${cost ?? ''}`
   return sentence(whole.text) === whole.text ? whole : msg`${whole}.`
@@ -199,31 +220,36 @@ function sayAction(step: AdvisedAction): MessageText {
   const line = describeCommand(step)
   switch (step.do) {
     case 'start':
-      return step.at === undefined
-        ? `start ${listed(step.nodes)} again: nothing is lost by that`
-        : `start the agent at ${step.at} with the data directory of ${listed(step.nodes)}, which it runs without`
+      if (step.at !== undefined)
+        return `restart the agent at ${step.at} with the original data directory of ${listed(step.nodes)}`
+      return `start ${listed(step.nodes)} again with ${step.nodes.length === 1 ? 'its existing data directory' : 'their existing data directories'}`
     case 'stop':
       return `stop ${step.node}`
     case 'replace':
-      return msg`start a new agent in its place: ${line}${step.seeds ? '' : CODE}`
+      return msg`start a replacement: ${line}${step.seeds ? '' : JOIN_TOKEN_HINT}`
     case 'join':
-      return msg`start it as a new node, without ${setting('new')}: ${line}${step.seeds ? '' : CODE}`
+      return msg`start it as a new node, without ${setting('new')}:
+        ${line}${step.seeds ? '' : JOIN_TOKEN_HINT}`
     case 'run':
       return msg`run ${line}${at(step.on)}`
     case 'wait':
-      return `wait: ${step.for}`
+      return msg`wait: ${new Message(step.parts ?? [step.for])}`
     case 'keep':
-      return `leave ${listed(step.nodes)} as ${step.nodes.length === 1 ? 'it is' : 'they are'}: the others need ${step.nodes.length === 1 ? 'it' : 'them'} now`
+      return `do not stop or change ${listed(step.nodes, 'or')}: the cluster depends on ${step.nodes.length === 1 ? 'it' : 'them'} now`
     case 'copy keyring':
-      return `copy the keyring file of ${step.from} to ${listed(step.to)}${step.isFirst ? ', and name it there with --keyring' : ''}`
+      return msg`copy the keyring file from ${step.from} to
+        ${listed(step.to)}${step.isFirst ? msg`, and set ${setting('keyring')} there` : ''}`
     case 'reconnect':
-      return msg`do not give it up: kill and start it if ${remoteCommand('info')} on its host gets no
-        answer, else mend the network or the keyring between its host and this one`
+      return msg`do not remove the node. Run ${remoteCommand('info')} on its host. If the agent does
+        not respond, kill and restart it. Otherwise check the network and the keyring`
     case 'read':
-      return `follow ${step.section} in the runbook`
+      return `follow the runbook section ${step.section}`
     case 'restart': {
       const flags = step.flags === undefined ? '' : ` with ${step.flags.map(shellWord).join(' ')}`
-      return msg`restart ${step.node}${flags}${step.halts ? ': requests fail until it is back' : msg`, once ${remoteCommand('drain --check')} on its host says that it may stop`}`
+      const caution = step.halts
+        ? '. Requests fail until it is back'
+        : msg`, once ${remoteCommand('drain --check')} on its host reports that it is safe to stop`
+      return msg`restart ${step.node}${flags}${caution}`
     }
     case 'mend':
       return msg`${new Message(step.parts ?? [step.how])}${at(step.on)}`
@@ -234,7 +260,7 @@ function at(node: string | undefined): string {
   return node === undefined ? '' : ` on the host of ${node}`
 }
 
-/** A code has the addresses, the name and the key of the cluster. */
+/** A join token contains the addresses, the name and the key of the cluster. */
 function flagsOf({ dc, rack, tokens, seeds, more = [] }: StartFlags, dataDir: string): string[] {
   return [
     ...(seeds === undefined ? ['--join', 'CODE'] : ['--seeds', seeds.join()]),

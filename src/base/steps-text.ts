@@ -1,10 +1,10 @@
-/** Steps of advice as a text that one agent hands to another: what these do not know they show as a sentence. */
-import { CASES, type AdvisedStep } from './advice.js'
+/** Steps of advice as JSON for gossip. An agent shows steps that it does not know as text. */
+import { CASES, withoutParts, type AdvisedStep } from './advice.js'
 import { parsedJson } from './json.js'
 
+/** Encodes the steps for agents of any version, which reject a step with an unknown field. */
 export function stepsText(steps: readonly AdvisedStep[]): string {
-  // Released agents reject a step with a field that they do not know.
-  return JSON.stringify(steps, (key, value: unknown) => (key === 'parts' ? undefined : value))
+  return JSON.stringify(steps.map(withoutParts))
 }
 
 /** @returns undefined for anything else than steps that this program knows */
@@ -45,7 +45,7 @@ const isIn =
   (value: unknown): boolean =>
     typeof value === 'string' && Object.hasOwn(known, value)
 
-const FIELDS: Readonly<Record<Exclude<Field, 'parts'>, (value: unknown) => boolean>> = {
+const FIELDS: Readonly<Record<Field, (value: unknown) => boolean>> = {
   do: isIn(NEEDED),
   when: isIn(CASES),
   ...{ node: isText, at: isText, on: isText, from: isText, for: isText, how: isText },
@@ -53,6 +53,13 @@ const FIELDS: Readonly<Record<Exclude<Field, 'parts'>, (value: unknown) => boole
   ...{ nodes: isTexts, to: isTexts, argv: isTexts, flags: isTexts, loses: isTexts },
   ...{ seeds: isTexts, more: isTexts, isFirst: isTrue, halts: isTrue },
   tokens: Number.isSafeInteger,
+  parts: (value) => Array.isArray(value) && value.every(isMessagePart),
+}
+
+function isMessagePart(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return isText(value)
+  if ('command' in value) return isTexts(value.command)
+  return 'setting' in value && isText(value.setting) && (!('value' in value) || isText(value.value))
 }
 
 function isStep(value: unknown): value is AdvisedStep {

@@ -212,12 +212,20 @@ const finding = v.looseObject({
   database: v.optional(v.string()),
   grave: v.boolean(),
   what: v.string(),
+  /** What the finding means for users. Version 0.1.0 sends neither this nor `evidence`. */
+  impact: v.optional(v.string()),
+  /** The values that `what` is rendered from. The fields depend on the code. */
+  evidence: v.optional(v.looseObject({})),
   next: v.string(),
   steps,
 })
 
 const doctor = v.looseObject({
   well: v.boolean(),
+  /** What the most important findings mean for users; '' if there are none. */
+  impact: v.optional(v.string()),
+  /** Summed over all keyspaces; null without any. `underReplicated` includes `unavailable`. */
+  ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
   findings: v.array(finding),
   mayFail: v.optional(v.nullable(v.number()), null),
   /** Whether rows would be lost if those that are down were removed. An agent of an earlier release does not say it. */

@@ -8,12 +8,24 @@ export const liveness = v.picklist(['up', 'suspect', 'down'])
 /** ISO 8601, UTC. */
 export const timestamp = v.pipe(v.string(), v.isoTimestamp())
 
+/** Text, a `murmur` command as its arguments, or an agent setting. */
+const messagePart = v.union([
+  v.string(),
+  v.object({
+    command: v.pipe(v.array(v.string()), v.readonly()),
+    remote: v.exactOptional(v.literal(true)),
+  }),
+  v.object({ setting: v.string(), value: v.exactOptional(v.string()) }),
+])
+
 /** What to do next, beside the same as text in `next`. An agent of an earlier release has only the text. */
 export const steps = v.optional(
   v.array(
     v.looseObject({
       do: v.string(),
       says: v.string(),
+      /** `says` with its commands and settings as values, if it contains any. */
+      saysParts: v.optional(v.pipe(v.array(messagePart), v.readonly())),
       /** The words of a command, where it is one. */
       argv: v.optional(v.array(v.string())),
     }),

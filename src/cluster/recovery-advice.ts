@@ -4,7 +4,8 @@
  * rows from the others; to remove it loses what nobody else has.
  */
 import { DEFAULT_TOKENS } from '../ring/allocate.js'
-import type { AdvisedStep } from '../base/advice.js'
+import { waitStep, type AdvisedStep } from '../base/advice.js'
+import { command, msg } from '../base/message.js'
 import { natural } from '../base/natural.js'
 import { USUAL_PLACE, type HostId } from '../gossip/identity.js'
 import { hasFeature } from './record/features.js'
@@ -46,7 +47,7 @@ export function recoverySteps(
   return [
     ...joining.flatMap((each) => backToJoining(record, each)),
     ...replaced.map((each): AdvisedStep => {
-      return { do: 'wait', for: `${heirOf(record, each)} takes the place of ${each.name}` }
+      return { do: 'wait', for: `${heirOf(record, each)} is replacing ${each.name}` }
     }),
     ...(areLeaving ? others.map(removalOf) : backToAll(record, others, lacking)),
   ]
@@ -59,7 +60,7 @@ function isBeingRemoved({ moves }: RingRecord, { hostId }: RecordMember): boolea
 }
 
 function removalOf({ name }: RecordMember): AdvisedStep {
-  return { do: 'wait', for: `${name} is being removed, \`murmur moves\` shows the progress` }
+  return waitStep(msg`${name} is being removed. ${command('moves')} shows the progress`)
 }
 
 /** The same where the new agent is there already, and the ring asks before it lets go of the data of the old ones. */
@@ -193,8 +194,8 @@ export function shownIn(record: RingRecord, member: RecordMember): string {
 
 /** @param who as the sentence begins: "It", "This node" */
 export function whyBanned(who: string, { as, epoch }: Omit<Banned, 'name'>): string {
-  const how = as === 'left' ? 'left' : `was ${as}`
-  return `${who} ${how} at epoch ${epoch}, and its host id is banned forever`
+  const how = as === 'left' ? 'left the ring' : `was ${as}`
+  return `${who} ${how} at epoch ${epoch}, and its host ID can never join again`
 }
 
 /** The steps for a host whose old identity can be no member any more. */

@@ -12,8 +12,7 @@ import { FINDINGS_FACT, findingsFactBytes } from '../../src/cluster/reports/find
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { MISSED_FACT, missedFactBytes } from '../../src/cluster/reports/missed-fact.js'
 import { ENCRYPTION_FACT } from '../../src/cluster/reports/encryption-fact.js'
-import type { Finding, FindingCode } from '../../src/cluster/reports/finding.js'
-import { restingFinding } from '../../src/cluster/reports/resting.js'
+import { createFinding, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { known } from '../../src/base/assert.js'
 import type { Site } from '../../simulations/data/advised-operator.js'
@@ -95,7 +94,7 @@ function restored(count: number, which: readonly number[]): Founded {
 
 /** What an agent tells of itself, which the nodes of this world cannot know. */
 function tell(world: World, host: VirtualHost, code: FindingCode, what: string): void {
-  const finding: Finding = { code, grave: true, what, ...advise('Mend it.') }
+  const finding = { code, grave: true, what, ...advise('Mend it.') }
   const value = findingsFactBytes([finding])
   world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value })
 }
@@ -489,7 +488,8 @@ export const TOLD: readonly FindingCode[] = [
 function resting(): Scene {
   const { world, hosts } = cluster(3)
   for (const host of hosts) {
-    const told = [restingFinding(60_000, 1_700_000_000_000 + world.now)]
+    const resetAt = 1_700_000_000_000 + world.now
+    const told = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
     const value = findingsFactBytes(told, FEATURE_LEVELS.findingSteps)
     world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value })
   }

@@ -77,6 +77,7 @@ function ringOf(current: EncodedRecord, { members }: GossipView): RingView {
       pledged: '',
       founders: [],
       obstacle: null,
+      bootstrap: null,
       copies: [],
       drop: null,
       dropWaits: null,

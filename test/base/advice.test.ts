@@ -21,10 +21,10 @@ test('a new agent gets seeds where there is no code, and the flags of the others
 
 test('the case in which a step is due comes first, and what it costs last', () => {
   const removed: AdvisedStep = { do: 'run', argv: ['murmur', 'remove', 'n3'], loses: ['n3'] }
-  expect(say(REPLACED)).toMatch(/^If it never comes back, /)
-  expect(say(removed)).toMatch(/^As a last resort, run `murmur remove n3`: .* n3 .*\.$/)
+  expect(say(REPLACED)).toMatch(/^If the node is permanently lost, /)
+  expect(say(removed)).toMatch(/^As a last resort, run `murmur remove n3`\. .* n3 .*\.$/)
   const all = sayAll([{ do: 'start', nodes: ['n10', 'n9'] }, removed])
-  expect(all).toMatch(/^Start n9 and n10 again: .*\. As a last resort, /)
+  expect(all).toMatch(/^Start n9 and n10 again .*\. As a last resort, /)
 })
 
 test('a command of one host names that host', () => {

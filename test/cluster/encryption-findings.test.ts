@@ -27,14 +27,15 @@ function member(said: string): MemberView {
 }
 
 /** Code, `!` where it is grave, and what follows from it. */
-function found(...members: readonly string[]): string[] {
-  return encryptionFindings({ members: members.map(member) }).map(
-    ({ code, grave, what, next }) => `${code}${grave ? '!' : ''} ${what}. ${next}`,
-  )
+function found(...members: readonly string[]) {
+  return encryptionFindings({ members: members.map(member) })
 }
 
-const containing = (...parts: string[]): unknown[] =>
-  parts.map((part) => expect.stringContaining(part))
+/** The evidence and the first step of a finding that waits for n3. */
+const AWAITS_N3 = {
+  evidence: { down: ['n3'], isUncertain: false },
+  steps: [{ do: 'start', nodes: ['n3'] }, { do: 'wait' }],
+}
 
 test('without a keyring anywhere, and when all require it, nothing is said', () => {
   expect(found('n1', 'n2')).toEqual([])
@@ -42,29 +43,28 @@ test('without a keyring anywhere, and when all require it, nothing is said', () 
 })
 
 test.each([
-  [['n1: accept 1:aaaa', 'n2', 'n3'], 'n2, n3 are at encryption off', '--keyring'],
-  [
-    ['n1: accept 1:aaaa', 'n2: accept 1:aaaa'],
-    'n1, n2 are at encryption accept',
-    'change to `encryption prefer`',
-  ],
-  [
-    ['n1: prefer 1:aaaa', 'n2: accept 1:aaaa'],
-    'n2 is at encryption accept',
-    'change to `encryption prefer`',
-  ],
-  [['n1: require 1:aaaa', 'n2: prefer 1:aaaa'], 'n2 is at encryption prefer', 'encryption require'],
-])('%j: %s', (members, who, next) => {
-  expect(found(...members)).toEqual([expect.stringMatching(/^encryption\.partial /)])
-  expect(found(...members)).toEqual(containing(who))
-  expect(found(...members)).toEqual(containing(next))
+  [['n1: accept 1:aaaa', 'n2', 'n3'], 'off', ['n2', 'n3'], '--keyring'],
+  [['n1: accept 1:aaaa', 'n2: accept 1:aaaa'], 'accept', ['n1', 'n2'], '`encryption prefer`'],
+  [['n1: prefer 1:aaaa', 'n2: accept 1:aaaa'], 'accept', ['n2'], '`encryption prefer`'],
+  [['n1: require 1:aaaa', 'n2: prefer 1:aaaa'], 'prefer', ['n2'], '`encryption require`'],
+])('of %j, the nodes in mode %s take the next step', (members, mode, nodes, next) => {
+  expect(found(...members)).toMatchObject([
+    {
+      code: 'encryption.partial',
+      grave: false,
+      evidence: { mode, nodes },
+      next: expect.stringContaining(next),
+    },
+  ])
 })
 
-test('modes that do not hear each other are grave', () => {
-  expect(found('n1: prefer 1:aaaa', 'n2')).toEqual(containing('n1 is at prefer: they do not hear'))
-  expect(found('n1: require 1:aaaa', 'n2: accept 1:aaaa')).toEqual(
-    containing('encryption.partial!'),
-  )
+test('modes that cannot communicate are critical', () => {
+  expect(found('n1: prefer 1:aaaa', 'n2')).toMatchObject([
+    { grave: true, evidence: { tooFar: { name: 'n1', mode: 'prefer' } } },
+  ])
+  expect(found('n1: require 1:aaaa', 'n2: accept 1:aaaa')).toMatchObject([
+    { code: 'encryption.partial', grave: true },
+  ])
 })
 
 test('a rotation: add the new key, seal with it, remove the old one', () => {
@@ -74,21 +74,22 @@ test('a rotation: add the new key, seal with it, remove the old one', () => {
     'require 2:bbbb 1:aaaa',
     'require 2:bbbb',
   ]
-  expect(found(`n1: ${both}`, `n2: ${old}`)).toEqual(containing('n2 lacks it. Add it there'))
-  expect(found(`n1: ${both}`, `n2: ${both}`)).toEqual(
-    containing('Move the key 2 before the other keys'),
+  const at = (evidence: object) => [{ code: 'key.rotation', evidence, steps: [{ do: 'mend' }] }]
+  expect(found(`n1: ${both}`, `n2: ${old}`)).toMatchObject(
+    at({ stage: 'distribute', keyId: 2, pending: ['n2'] }),
   )
-  expect(found(`n1: ${both}`, `n2: ${both}`, `!n3: ${old}`)).toEqual(
-    containing('n3 is down, and would not hear the others after the next step. Start n3 again'),
+  expect(found(`n1: ${both}`, `n2: ${both}`)).toMatchObject(
+    at({ stage: 'activate', keyId: 2, pending: ['n1', 'n2'] }),
   )
-  expect(found(`n1: ${moved}`, `n2: ${both}`)).toEqual(containing('n2 encrypts with an older one'))
-  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${old}`)).toEqual(
-    containing('n3 is down, and would not hear the others after the next step. Start n3 again'),
+  expect(found(`n1: ${both}`, `n2: ${both}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
+  expect(found(`n1: ${moved}`, `n2: ${both}`)).toMatchObject(
+    at({ stage: 'activate', pending: ['n2'] }),
   )
-  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${both}`)).toEqual(
-    containing('n3 is down, and would not hear the others after the next step. Start n3 again'),
+  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
+  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${both}`)).toMatchObject([AWAITS_N3])
+  expect(found(`n1: ${last}`, `n2: ${moved}`)).toMatchObject(
+    at({ stage: 'retire', oldKeyIds: [1] }),
   )
-  expect(found(`n1: ${last}`, `n2: ${moved}`)).toEqual(containing('Remove the key 1'))
   expect(found(`n1: ${last}`, `n2: ${last}`)).toEqual([])
 })
 
@@ -100,15 +101,17 @@ test('a member of the ring that has left gossip is waited for, and nobody else w
   const next = (ring?: readonly MemberView[]): unknown =>
     encryptionFindings({ members: left }, ring)[0]?.next
   expect(next(members)).toMatch(/^Start n2 again/)
-  expect(next()).toMatch(/^Move the key 2/)
+  expect(next()).toMatch(/^Move key 2/)
 })
 
 test('while a member is away that would be shut out, no step to more encryption is taken', () => {
-  const away = (mode: string, last: string): string[] =>
+  const away = (mode: string, last: string) =>
     found(`n1: ${mode} 1:aaaa`, `n2: ${mode} 1:aaaa`, last)
-  expect(away('accept', '!n3')).toEqual(containing('Start n3 again'))
-  expect(away('prefer', '!n3: accept 1:aaaa')).toEqual(containing('Start n3 again'))
-  expect(away('accept', '!n3: accept 1:aaaa')).toEqual(containing('change to `encryption prefer`'))
+  expect(away('accept', '!n3')).toMatchObject([{ steps: AWAITS_N3.steps }])
+  expect(away('prefer', '!n3: accept 1:aaaa')).toMatchObject([AWAITS_N3])
+  expect(away('accept', '!n3: accept 1:aaaa')).toMatchObject([
+    { steps: [{ do: 'mend' }, { do: 'mend' }] },
+  ])
 })
 
 test('of keyrings that do not fit the one that suits most is copied', () => {
@@ -123,23 +126,31 @@ test('of keyrings that do not fit the one that suits most is copied', () => {
 })
 
 test('whoever seals with what others lack is named, one id with two keys too', () => {
-  expect(found('n1: require 2:bbbb 1:aaaa', 'n2: require 1:aaaa')).toEqual(
-    containing('key.unknown! n1 encrypts with the key 2:bbbb, and n2 lacks it'),
-  )
-  expect(found('n1: require 1:aaaa', 'n2: require 1:cccc')).toEqual(containing('key.unknown!'))
+  expect(found('n1: require 2:bbbb 1:aaaa', 'n2: require 1:aaaa')).toMatchObject([
+    {
+      code: 'key.unknown',
+      grave: true,
+      evidence: { node: 'n1', key: '2:bbbb', missingOn: ['n2'] },
+    },
+  ])
+  expect(found('n1: require 1:aaaa', 'n2: require 1:cccc')).toMatchObject([{ code: 'key.unknown' }])
 })
 
 test('two new keys with one number are not to be put into one keyring, which would be refused', () => {
   const said = found('n1: require 1:aaaa 2:bbbb', 'n2: require 1:aaaa 2:cccc', 'n3: require 1:aaaa')
-  expect(said).toEqual(containing('Copy the keyring file of n1 to n2 and n3'))
+  expect(said).toMatchObject([{ steps: [{ do: 'copy keyring', from: 'n1', to: ['n2', 'n3'] }] }])
 })
 
 test('a ring that can spare no node is told that a restart for the next mode costs requests', () => {
   const said = found('n1: accept 1:aaaa', 'n2: accept 1:aaaa')
-  expect(said).toEqual(containing('in a ring that can spare no node, requests fail'))
+  expect(said[0]?.next).toContain('requests fail')
 })
 
 test('the key after that with the last id has a low one, and is the newer', () => {
-  expect(found('n1: require 1:aaaa 255:bbbb')).toEqual(containing('Remove the key 255 from'))
-  expect(found('n1: require 255:bbbb 254:aaaa')).toEqual(containing('Remove the key 254 from'))
+  expect(found('n1: require 1:aaaa 255:bbbb')).toMatchObject([
+    { evidence: { keyId: 1, oldKeyIds: [255] } },
+  ])
+  expect(found('n1: require 255:bbbb 254:aaaa')).toMatchObject([
+    { evidence: { keyId: 255, oldKeyIds: [254] } },
+  ])
 })

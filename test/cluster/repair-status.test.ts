@@ -61,7 +61,7 @@ test('a keyspace is proved as far as the node whose copies are proved least', ()
     behind: [],
   })
   expect(copiesUnproved(view, record, { steps: [] }, NOW)).toMatchObject([
-    { code: 'copies.unproved', what: expect.stringMatching(/shop.* 30 h ago.* n3$/) },
+    { code: 'copies.unproved', evidence: { keyspace: 'shop', hours: 30, waitingFor: ['n3'] } },
   ])
   expect(copiesUnproved(view, record, { steps: [] }, NOW - 7 * HOUR)).toEqual([])
   const partly = viewOf({ name: 'n1', ...proof(NOW) }, { name: 'n2', ...proof(null) })

@@ -145,7 +145,7 @@ test('not while no other instance of a service is up, where there are more', () 
     return objectionsTo({ ...view, members }, ring).map(({ what }) => what)
   }
   expect(seen('up', 'up')).toEqual([])
-  expect(seen('up', 'failing')).toEqual(['no other web is up: look at n2'])
+  expect(seen('up', 'failing')).toEqual([expect.stringMatching(/web .*n2/)])
   expect(seen('up', 'drained')).toContain('no other web is up: look at n2')
   expect(seen('failing', 'up')).toEqual([])
   expect(seen('up')).toEqual([])
@@ -167,7 +167,7 @@ test('a replica whose database is not up counts as away, unless its agent keeps 
     })
     return objectionsTo({ ...view, members }, ring).map(({ what }) => what)
   }
-  expect(seen('n2', 'own')).toEqual([expect.stringMatching(/no majority.*db on n2 is draining$/)])
+  expect(seen('n2', 'own')).toEqual([expect.stringMatching(/no quorum.*db on n2 is draining$/)])
   expect(seen('n1', 'own')).toEqual([])
   expect(seen('n2', 'kv')).toEqual([])
 })

@@ -2,7 +2,7 @@
  * Who may use the API: those who show a token of the tokens file, which is read again when it
  * changes. Whoever is no longer in it loses open streams too.
  */
-import { advise } from '../../base/advice.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -70,17 +70,7 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
     if (what !== '' && what !== said) say('error', `Tokens file ${path}: ${what}`)
     said = what
     if (what === '') findings?.over('tokens.refused')
-    else
-      findings?.tell({
-        code: 'tokens.refused',
-        grave: false,
-        what: `its tokens file ${path}: ${what.replace(/\.$/, '')}`,
-        ...advise({
-          do: 'run',
-          argv: ['murmur', 'access', 'list', path],
-          why: 'on its host, to see what is wrong',
-        }),
-      })
+    else findings?.tell(createFinding('tokens.refused', { file: path, error: what }))
   }
 
   const look = async (): Promise<void> => {

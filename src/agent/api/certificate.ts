@@ -2,7 +2,7 @@
  * The certificate of the API, for HTTPS. Its files are read again when they change: a tool that renews them
  * need not tell the agent.
  */
-import { advise } from '../../base/advice.js'
+import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'
@@ -34,7 +34,6 @@ const DAY: Millis = 86_400_000
  */
 const SOON: Millis = 14 * DAY
 const LAST_PART = 1 / 4
-const RENEW = 'Renew it: the agent reads its files again when they change.'
 const UNMATCHED = 'the key is of another kind than the certificate'
 /** Longest that the handshake of a client may take. */
 const HANDSHAKE: Millis = 5000
@@ -66,21 +65,23 @@ export async function openCertificate(
       findings.over('certificate.ends')
       return
     }
-    const day = new Date(end).toISOString().slice(0, 10)
-    const how = left < 0 ? `has ended (${day})` : `ends in ${Math.floor(left / DAY)} days (${day})`
-    const what = `the certificate ${files.apiCert} of its API ${how}`
-    findings.tell({ code: 'certificate.ends', grave: left < 0, what, ...advise(RENEW) })
-    if (what !== ending) say(left < 0 ? 'error' : 'warn', `${what.replace(/^t/, 'T')}. ${RENEW}`)
-    ending = what
+    const finding = createFinding('certificate.ends', {
+      file: files.apiCert,
+      expiresOn: new Date(end).toISOString().slice(0, 10),
+      daysLeft: Math.floor(left / DAY),
+    })
+    findings.tell(finding)
+    if (finding.what !== ending)
+      say(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
+    ending = finding.what
   }
 
   const complain = ({ message, next }: OperatorError): void => {
-    const goes = isMatching(pair) ? 'continues with the former certificate' : 'answers nobody'
-    const complaint = `${message} The API ${goes}.`
-    if (complaint !== said) say('error', complaint)
-    said = complaint
-    const what = `${message.replace(/\.$/, '')}; its API ${goes}`
-    findings?.tell({ code: 'certificate.refused', grave: true, what, ...advise(next) })
+    const evidence = { error: message, hasPrevious: isMatching(pair) }
+    const finding = createFinding('certificate.refused', evidence, [next])
+    if (finding.what !== said) say('error', `${finding.what}.`)
+    said = finding.what
+    findings?.tell(finding)
   }
 
   const look = async (): Promise<void> => {

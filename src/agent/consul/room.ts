@@ -1,9 +1,8 @@
 /** How much room the store has, and the doctor's finding when little is left. */
-import { advise } from '../../base/advice.js'
 import { TEXT_BYTES } from '../../cluster/locks/lock.js'
 import type { Address } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import { textOf, type Document, type Term } from './document.js'
 import { patronictl } from './patronictl.js'
 
@@ -75,15 +74,19 @@ export function fullFinding(
   const [, folder] = HISTORY.exec(largest) ?? []
   // In steps of ten per cent, so that the finding stays the same with most changes.
   const share = Math.floor((size / ROOM) * 10) * 10
-  const what = `the store of Patroni is ${Math.min(share, 100)} % full; its largest key is ${largest}`
   const token = asksForTokens ? "-H 'X-Consul-Token: TOKEN' " : ''
-  const next =
+  const steps =
     folder !== undefined
-      ? `Say ${patronictl(folder, 'edit-config -s max_timelines_history=20')}, ` +
-        `then on the host of this agent \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
-        `${asksForTokens ? ', with the TOKEN of Patroni' : ''}: Patroni writes it again.`
-      : // The database with the largest key is probably alive, so the command does not name it.
-        '`patronictl -c /etc/patroni/config.yml remove DATABASE` removes the keys of a database ' +
-        'that no longer exists.'
-  return { code: 'databases.full', grave: size >= ROOM, what, ...advise(next) }
+      ? [
+          `Run ${patronictl(folder, 'edit-config -s max_timelines_history=20')}`,
+          `On the host of this agent, run \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
+            `${asksForTokens ? ", with Patroni's TOKEN" : ''}. Patroni then writes the key again`,
+        ]
+      : // The database with the largest key is probably in use, so the command does not name it.
+        [
+          'Remove the keys of each database that no longer exists: ' +
+            '`patronictl -c /etc/patroni/config.yml remove DATABASE`',
+        ]
+  const evidence = { percent: Math.min(share, 100), largestKey: largest }
+  return createFinding('databases.full', evidence, steps)
 }

@@ -1,10 +1,9 @@
 /** Which databases take no writes, by what this agent has last seen of the store of Patroni. */
 import * as v from 'valibot'
-import { advise } from '../../base/advice.js'
 import { parsedJson } from '../../base/json.js'
 import type { Millis } from '../../base/machine.js'
-import { shellWord } from '../../base/shell-word.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { command, msg } from '../../base/message.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import { keysAt, type Document } from './document.js'
 import { patronictl } from './patronictl.js'
 
@@ -42,28 +41,27 @@ export function unwritable(
     const rules = v.parse(Rules, Object.assign({}, parsedJson(config.toString())))
     // A Patroni that pauses leaves its server as it is, whatever the store says.
     if (rules.pause) return []
-    const says = (why: string) =>
-      ({
-        code: 'database.unwritable',
-        database,
-        what: `${database} takes no writes: ${why}`,
-      }) as const
     if (outage !== undefined) {
       const hasGivenUp = silence >= (rules.loop_wait + rules.retry_timeout) * 1000
       if (!hasGivenUp || rules.failsafe_mode) return []
-      const why = 'a primary steps down where the store of Patroni does not answer'
-      return [{ ...says(why), grave: true, next: outage.next, steps: outage.steps }]
+      return [createFinding('database.unwritable', { database, reason: 'no-store' }, outage.steps)]
     }
     if (document.keys.has(`${folder}leader`)) return []
     if (keysAt(document, `${folder}members/`, true).length === 0) {
-      const next = `Start Patroni on its hosts. If the database is gone for good, ${patronictl(folder, 'remove')} ends this finding.`
-      // It may have been shut down on purpose.
-      return [{ ...says('none of its Patronis runs'), grave: false, ...advise(next) }]
+      return [
+        createFinding('database.unwritable', { database, reason: 'no-members' }, [
+          'Start Patroni on the hosts of the database',
+          `If the database no longer exists, run ${patronictl(folder, 'remove')} to clear this finding`,
+        ]),
+      ]
     }
-    const next =
-      'A replica takes over within seconds if it has every row. If none does, start Patroni on the host of the ' +
-      `last primary, which \`murmur explain database ${shellWord(database)}\` names. As a last resort, ` +
-      `${patronictl(folder, 'failover')} lets you choose another server: rows that it lacks are lost.`
-    return [{ ...says('none of its servers is the primary'), grave: true, ...advise(next) }]
+    return [
+      createFinding('database.unwritable', { database, reason: 'no-primary' }, [
+        'Wait a few seconds: a replica that is up to date takes over automatically',
+        msg`If none does, start Patroni on the host of the last primary.
+          ${command('explain database', database)} shows which one that was`,
+        `As a last resort, promote another server with ${patronictl(folder, 'failover')}. Rows that it lacks will be lost`,
+      ]),
+    ]
   })
 }

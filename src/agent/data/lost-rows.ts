@@ -5,8 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { advise } from '../../base/advice.js'
-import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
+import { createFinding, describeFinding, type Finding } from '../../cluster/reports/finding.js'
 import { replaceFile, syncFolder } from '../disk/whole-file.js'
 import type { Log } from '../events/log.js'
 import type { Findings } from '../health/own-findings.js'
@@ -15,19 +14,8 @@ const NAME = 'rows-were-lost'
 /** What the note says in place of the name of a log. */
 const ENGINE = 'engine'
 
-const ZEROED: Finding = {
-  code: 'rows.lost',
-  grave: false,
-  what: 'its disk had zeros in place of rows that it had acknowledged; it gets again those that other replicas have',
-  ...advise(TEST_DISK),
-}
-
-const RETURNED: Finding = {
-  code: 'rows.lost',
-  grave: false,
-  what: 'its engine was without its rows, and may have an earlier copy now; it gets again those that other replicas have',
-  ...advise('Find out why the engine was without them: it has to keep its rows when it restarts.'),
-}
+const ZEROED = createFinding('rows.lost', { detectedBy: 'log' })
+const RETURNED = createFinding('rows.lost', { detectedBy: 'engine' })
 
 export class LostRows {
   private readonly directory: string
@@ -42,15 +30,13 @@ export class LostRows {
   /** Resolves once the note is on the disk. @param log the name of the damaged file */
   readonly found = async (log: string): Promise<void> => {
     await this.note(log)
-    const { what, next, steps } = ZEROED
-    this.say('warn', `The log rows/${log} of this node is damaged: ${what}. ${next}`, steps)
+    this.say('warn', `rows/${log} is corrupt. ${describeFinding(ZEROED).text}`, ZEROED.steps)
     this.recover?.(ZEROED)
   }
 
   /** The engine has rows again. The floors in memory are not theirs, and are given up before anything is judged by them. */
   readonly back = (): void => {
-    const { what, next, steps } = RETURNED
-    this.say('warn', `This node compares all its rows: ${what}. ${next}`, steps)
+    this.say('warn', `Repairing all rows. ${describeFinding(RETURNED).text}`, RETURNED.steps)
     this.recover?.(RETURNED)
     // Without the note a restart finds an earlier copy as it does any other.
     this.note(ENGINE).catch(() => undefined)

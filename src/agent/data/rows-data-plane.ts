@@ -2,8 +2,9 @@
  * The data plane of an agent that keeps rows itself (`--kv`): its store and its log on the disk, the transport on the
  * agent's port, and what works with them (`RowServices`). Loaded only there.
  */
+import { createFinding } from '../../cluster/reports/finding.js'
 import { errorText } from '../../base/thrown.js'
-import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { type Advice, type AdvisedStep } from '../../base/advice.js'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { VersionedStore } from '../../rows/store/versioned-store.js'
@@ -69,10 +70,9 @@ export async function openData(
   let reports: readonly (() => void)[] = []
 
   const tellEarlier = (): Advice => {
-    const what = 'its rows are an earlier copy: writes that it had acknowledged are missing'
-    const advice = advise(...renewed())
-    findings?.tell({ code: 'rows.old-disk', grave: true, what, ...advice })
-    return advice
+    const finding = createFinding('rows.old-disk', {}, renewed())
+    findings?.tell(finding)
+    return finding
   }
   const services = new RowServices({
     ...onDisk,

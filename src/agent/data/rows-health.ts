@@ -2,9 +2,9 @@
  * Reports when the store refuses all rows, as with a full disk or without file descriptors, and when it takes
  * them again. The store is also probed, so that this is known while no client writes.
  */
-import { advise, type AdvisedStep } from '../../base/advice.js'
+import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
+import type { AdvisedStep } from '../../base/advice.js'
 import type { StorageError } from '../../rows/storage.js'
-import type { Finding } from '../../cluster/reports/finding.js'
 import { ifLost } from '../disk/rows-directory.js'
 import type { Log } from '../events/log.js'
 import type { OwnFindings } from '../health/own-findings.js'
@@ -12,12 +12,7 @@ import type { OwnFindings } from '../health/own-findings.js'
 /** Milliseconds between two probes. */
 const PERIOD = 10_000
 
-const CUT: Finding = {
-  code: 'rows.engine',
-  grave: false,
-  what: 'its engine gives or drops only the first rows of a span, and is asked again for the others',
-  ...advise('Mend the engine: `murmur contract` shows what is wrong.'),
-}
+const CUT = createFinding('rows.engine', {})
 
 export class RowsHealth {
   /** Writes and probes that were refused. */
@@ -53,7 +48,7 @@ export class RowsHealth {
     if (this.isCut) return
     this.isCut = true
     this.findings?.tell(CUT)
-    this.say('warn', `The rows: ${CUT.what}. ${CUT.next}`)
+    this.say('warn', describeFinding(CUT).text)
   }
 
   /** Takes the result of a write or a probe. Each kind of trouble is reported once, although its numbers change. */
@@ -64,19 +59,15 @@ export class RowsHealth {
     if (trouble === undefined) {
       if (former === undefined) return
       this.findings?.over('rows.refused')
-      this.say('info', 'Rows are taken again.')
+      this.say('info', 'Accepting writes again.')
       return
     }
     const { message } = trouble
     if (former?.trouble === trouble.trouble && former.next === trouble.next) return
     const renewed = trouble.trouble === 'damaged' ? ifLost(this.renewed()) : []
-    const advice = advise(...(renewed.length > 0 ? renewed : [trouble.next]))
-    this.findings?.tell({
-      code: 'rows.refused',
-      grave: true,
-      what: `rows are refused: ${message}`,
-      ...advice,
-    })
-    this.say('error', `Rows are refused. ${message} ${advice.next}`)
+    const steps = renewed.length > 0 ? renewed : [trouble.next]
+    const finding = createFinding('rows.refused', { error: message }, steps)
+    this.findings?.tell(finding)
+    this.say('error', describeFinding(finding).text)
   }
 }

@@ -9,11 +9,10 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { advise } from '../../base/advice.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import { ringKeys, type RestoredRing } from '../../cluster/durable-ring.js'
 import { statusWrite } from '../../cluster/locks/voter.js'
-import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
 import { readCommitCount } from './commit-counter.js'
 import { findLogWithZeroedTail } from './log-check.js'
@@ -23,12 +22,7 @@ import type { Witness } from './witness.js'
 
 const NAME = 'state-was-lost'
 
-export const STATE_LOST: Finding = {
-  code: 'state.lost',
-  grave: false,
-  what: 'its disk lost acknowledged writes to its state, which may have included votes',
-  ...advise(TEST_DISK),
-}
+export const STATE_LOST = createFinding('state.lost', {})
 
 export const STATE_LOG_ZEROED: Finding = {
   ...STATE_LOST,

@@ -2,11 +2,16 @@
  * The keys of an agent while it runs: its file is watched, its shield follows, and what it does with
  * them is told to all. Loaded only where a keyring was given.
  */
-import { advise } from '../../base/advice.js'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
-import type { Finding, FindingCode } from '../../cluster/reports/finding.js'
+import {
+  createFinding,
+  describeFinding,
+  type Finding,
+  type FindingCode,
+} from '../../cluster/reports/finding.js'
+import type { KeyMismatch } from '../../cluster/reports/findings/security-findings.js'
 import {
   areDeaf,
   ENCRYPTION_FACT,
@@ -60,12 +65,12 @@ export interface Surroundings {
   unknownKey(address: Address, key: number): void
 }
 
-/** Refusals by which a peer shows that its keys are others; its finding in words. */
-const MISFITS: Partial<Record<RefusedTraffic, string>> = {
-  unknownKey: 'encrypts with KEY, which this node does not have',
-  foreign: 'has another KEY than this node',
-  'tunnel.denied': 'does not know the KEY of this node',
-  plain: 'sends unencrypted messages',
+/** The kinds of rejected traffic which show that a peer has other keys. */
+const MISFITS: Partial<Record<RefusedTraffic, KeyMismatch['problem']>> = {
+  unknownKey: 'unknown-key',
+  foreign: 'different-key',
+  'tunnel.denied': 'lacks-key',
+  plain: 'unencrypted',
 }
 /** Longest wait for the handshake with a seed. */
 const PATIENCE: Millis = 5000
@@ -75,13 +80,6 @@ const AGAIN: Millis = 2000
 const RECENT: Millis = 30_000
 /** Most addresses named in one finding. */
 const TOLD = 3
-/** The next step where the keys of two agents do not fit: the file of a host that was away is the wrong one to copy. */
-const SAME =
-  'Copy the keyring file of the hosts that hear each other, as `murmur status` shows, to the one that hears nobody. ' +
-  'If that has the same file already, start it with the --cluster of the others and an empty --data-dir. ' +
-  'An agent that has joined by a code needs a new one instead: `murmur cluster code` shows it on those hosts.'
-/** The next step of a running agent whose keyring file is gone or wrong. A new key would cut it off from all others. */
-const COPY = 'Copy the keyring file of another host there, and make no new one.'
 /** The fact of an agent that has a keyring without any key in use: the label of its first key. */
 const NEXT_FACT = 'encryption.next'
 
@@ -106,7 +104,7 @@ export class Encryption {
   /** What was refused while the agent started, which others may take long to repeat; at most those of one report. */
   private early: readonly Refused[] = []
   /** What is wrong with the keys of each peer, by its address, since the last report; at most those of one. */
-  private readonly misfits = new Map<Address, string>()
+  private readonly misfits = new Map<Address, KeyMismatch>()
   private exchange: KeyExchange | undefined
   private isAsking = false
   private closed = false
@@ -235,8 +233,8 @@ export class Encryption {
       this.around?.publish(NEXT_FACT, Buffer.from(next))
     this.held = keyring
     this.shield.await(keyring.keys[0], () => this.use(keyring))
-    const what = `none of the keys in ${this.given.keyring} is one that the others have; it continues with the former keys`
-    this.around?.findings.tell({ code: 'keyring.refused', grave: true, what, ...advise(COPY) })
+    const error = `${this.given.keyring} contains no key that the other nodes have`
+    this.around?.findings.tell(createFinding('keyring.refused', { error }))
   }
 
   private use(keyring: Keyring): void {
@@ -258,10 +256,10 @@ export class Encryption {
 
   /** Reports a keyring that cannot be read; the former keys stay in use. */
   private keep({ code, message, next: mend }: OperatorError): void {
-    const next = code === 'keyring.missing' ? COPY : mend
-    const what = `${message.replace(/\.$/, '')}; it continues with the former keys`
-    this.say('error', `${what}. ${next}`)
-    this.around?.findings.tell({ code: 'keyring.refused', grave: true, what, ...advise(next) })
+    const steps = code === 'keyring.missing' ? undefined : [mend]
+    const finding = createFinding('keyring.refused', { error: message }, steps)
+    this.say('error', describeFinding(finding).text)
+    this.around?.findings.tell(finding)
   }
 
   private get said(): string {
@@ -297,12 +295,12 @@ export class Encryption {
     const since = monotonic() - RECENT
     this.misfits.clear()
     for (const { from, why, key, at } of refused) {
-      const says = MISFITS[why]
-      if (says === undefined || at < since || !around.isPeer(from)) continue
+      const problem = MISFITS[why]
+      if (problem === undefined || at < since || !around.isPeer(from)) continue
       // Members that change their modes one after another are told of elsewhere.
       if (why === 'plain' && around.ring()?.length !== 1) continue
       if (key !== undefined) around.unknownKey(from, key)
-      this.misfits.set(from, `${from} ${says.replace('KEY', `key ${key}`)}`)
+      this.misfits.set(from, { address: from, problem, ...(key !== undefined && { keyId: key }) })
     }
     this.judge()
   }
@@ -317,8 +315,8 @@ export class Encryption {
   private judge(): void {
     const findings = this.around?.findings
     if (this.misfits.size > 0) {
-      const what = [...this.misfits.values()].slice(0, TOLD).join(', ')
-      findings?.tell({ code: 'key.unknown', grave: true, what, ...advise(SAME) })
+      const peers = [...this.misfits.values()].slice(0, TOLD)
+      findings?.tell(createFinding('key.unknown', { peers }))
       return
     }
     findings?.over('key.unknown')

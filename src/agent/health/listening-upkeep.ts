@@ -3,7 +3,7 @@
  * or somebody delete the file of a Unix socket, and no event tells the agent that nobody reaches it there any
  * more. So each address is checked every few seconds, and opened anew where it is closed.
  */
-import { advise } from '../../base/advice.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
 import type { ListeningAddress } from '../net/listening-address.js'
@@ -11,11 +11,6 @@ import type { Findings } from './own-findings.js'
 
 /** Between two checks: shorter than the time in which others call a silent node down. */
 const LOOK: Millis = 5000
-
-/** The next step where an address cannot be opened again. */
-const NEXT =
-  'The agent tries again every 5 s: stop the program that listens there, or create the ' +
-  'folder again. If that does not help, restart the agent, once `murmur drain --check NODE` on another host says that it may stop.'
 
 export interface UpkeepListener {
   /** The agent no longer listens at an address. `opened` follows once it does again. */
@@ -56,9 +51,8 @@ export function keepListening(
       findings.over('address.shut')
       return
     }
-    const all = [...troubles].map(([{ address }, why]) => `${address} (${why})`)
-    const what = `it no longer listens at ${all.join(', ')}`
-    findings.tell({ code: 'address.shut', grave: true, what, ...advise(NEXT) })
+    const failures = [...troubles].map(([{ address }, error]) => ({ address, error }))
+    findings.tell(createFinding('address.shut', { failures }))
   }
 
   let looking: Promise<void> | undefined

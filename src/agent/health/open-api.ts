@@ -3,16 +3,13 @@
  * the ring. No node begins with that by accident. One that did so before goes on, and the doctor
  * names it.
  */
-import { advise } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
+import { SECURE_API } from '../../cluster/reports/findings/security-findings.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { Opened } from '../disk/data-directory.js'
 import { OperatorError } from '../failure.js'
-
-const WAYS =
-  'Give it a --tokens-file, or keep it on loopback or on a Unix socket; --api-open opens it on purpose.'
 
 /** @param api where it listens: '' for an agent without one */
 export function isOpenApi(
@@ -39,13 +36,12 @@ export function checkOpenApi(
   if (!isOpenApi(api, configuration) || apiOpen || didBefore) return
   throw new OperatorError(
     'api.open',
-    `The API at ${api} would let everybody who reaches it end the node of ${dataDir} and change the ring.`,
-    WAYS,
+    `The API at ${api} has no authentication: anyone who can reach it could stop the node in ${dataDir} and change the ring.`,
+    SECURE_API,
   )
 }
 
 /** What the doctor says of an API that is open without --api-open, as released builds allowed. */
 export function openApiFinding(api: Address): Finding {
-  const what = `its API at ${api} lets everybody who reaches it end the node and change the ring`
-  return { code: 'api.open', grave: true, what, ...advise(WAYS) }
+  return createFinding('api.open', { address: api })
 }

@@ -2,9 +2,14 @@
  * Names what keeps agents from reaching each other, as soon as it shows: an address that leads
  * nowhere, a port that lets TCP through and not UDP, an agent on loopback whose seeds are not.
  */
-import type { FindingCode } from '../../cluster/reports/finding.js'
-import { seedTrouble } from '../../cluster/reports/no-ring.js'
-import { advise } from '../../base/advice.js'
+import {
+  createFinding,
+  describeFinding,
+  type Finding,
+  type FindingCode,
+} from '../../cluster/reports/finding.js'
+import { describeSilentSeed } from '../../cluster/reports/findings/ring-findings.js'
+import { fixSilentSeed } from '../../cluster/reports/no-ring.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import {
@@ -85,13 +90,9 @@ export class Reach implements Acquaintance {
     const { address, findings, say } = this.parts
     const elsewhere = addresses.find((seed) => this.isOutOfReach(seed))
     if (elsewhere === undefined) return findings.over('bind.loopback')
-    const what = `it listens at ${address}, which no other host reaches, and its seed ${elsewhere} is on another`
-    const everywhere = hostOf(elsewhere).includes(':') ? '[::]' : '0.0.0.0'
-    const next =
-      `Start it with --bind ${everywhere}:${portOf(address)}. Whoever reaches that port can speak as a ` +
-      'member, unless all agents have a keyring.'
-    findings.tell({ code: 'bind.loopback', grave: true, what, ...advise(next) })
-    if (!this.saidLoopback) say('warn', `This agent cannot join: ${what}. ${next}`)
+    const finding = createFinding('bind.loopback', { bind: address, seed: elsewhere })
+    findings.tell(finding)
+    if (!this.saidLoopback) say('warn', `${finding.impact} ${describeFinding(finding).text}`)
     this.saidLoopback = true
   }
 
@@ -103,9 +104,7 @@ export class Reach implements Acquaintance {
     // No port is closed there.
     if (this.isOutOfReach(seed)) return
     if (!sendsTo(seed)) {
-      const what = `the seed ${seed} has an IPv6 address, and this agent speaks IPv4 alone`
-      const next = `Start it with --bind [::]:${portOf(address)}, which reaches both, or name an IPv4 address of the seed.`
-      this.blocked(seed, what, next)
+      this.blocked(seed, createFinding('udp.blocked', { seed, reason: 'ipv6-seed', bind: address }))
       return
     }
     if (await isRefusedBy(seed)) return
@@ -120,21 +119,17 @@ export class Reach implements Acquaintance {
     const keyed = await whoHasKeys(seed)
     // On a busy host the first question may have had no answer in time.
     if ((await isRefusedBy(seed)) || !this.isTried(seed)) return
-    if (keyed === 'another cluster') {
-      const next = 'Give this agent seeds of its own cluster.'
-      this.blocked(seed, `the seed ${seed} belongs to another cluster`, next, 'seed.foreign')
-    } else if (keyed !== undefined) this.apart(seed, keyed)
-    else {
-      const what = `${seed} takes TCP connections and does not answer UDP`
-      const next = `If its agent runs and is not standing still, open port ${portOf(seed)} for UDP too, between both hosts and in both directions.`
-      this.blocked(seed, what, next)
-    }
+    if (keyed === 'another cluster')
+      this.blocked(seed, createFinding('seed.foreign', { seed, canSwitch: false }))
+    else if (keyed !== undefined) this.apart(seed, keyed)
+    else this.blocked(seed, createFinding('udp.blocked', { seed, reason: 'no-udp-reply' }))
   }
 
   /** The seed is tried on, for a balancer may lead to another agent next time. */
   private own(seed: Address): void {
-    const { does, how } = seedTrouble({ address: seed, leadsTo: 'self' })
-    if (!this.ownSeeds.has(seed)) this.parts.say('warn', `The seed ${seed} ${does}. ${how}`)
+    const silent = { address: seed, leadsTo: 'self' } as const
+    const warning = `Seed ${seed} ${describeSilentSeed(silent)}. ${String(fixSilentSeed(silent))}`
+    if (!this.ownSeeds.has(seed)) this.parts.say('warn', warning)
     this.ownSeeds.add(seed)
     if (this.mute.get('udp.blocked') !== seed) return
     this.mute.delete('udp.blocked')
@@ -143,33 +138,20 @@ export class Reach implements Acquaintance {
 
   /** A newcomer does as the cluster does. Of two members nobody here knows which one does as the others. */
   private apart(seed: Address, keyed: Exclude<Keyed, 'another cluster'>): void {
-    const [what, change] =
-      keyed === 'this agent'
-        ? [
-            `it has a keyring, and the agent at ${seed} has none`,
-            'Start this agent without --keyring and --join, and with another --data-dir if its present one holds a keyring.',
-          ]
-        : [
-            `it has no keyring, and the agent at ${seed} has one`,
-            'Copy the keyring file from there, and start this agent with --keyring FILE.',
-          ]
-    const compare =
-      'The one that hears the others of the cluster, as `murmur status` shows, stays as it is, and the other one needs ' +
-      'the same keyring file, or none.'
-    if (!this.parts.isMember()) return this.blocked(seed, what, change)
-    // Without keys of its own nothing else tells it of those of the others.
-    this.blocked(seed, what, compare, keyed === 'the seed' ? 'key.unknown' : 'udp.blocked')
+    const isMember = this.parts.isMember()
+    // A member without a keyring has no other way to learn that its peers use one.
+    if (isMember && keyed === 'the seed') {
+      const peers = [{ address: seed, problem: 'only-encrypted' as const }]
+      return this.blocked(seed, createFinding('key.unknown', { peers }))
+    }
+    const reason = keyed === 'this agent' ? 'keyring-only-here' : 'keyring-only-there'
+    this.blocked(seed, createFinding('udp.blocked', { seed, reason, isMember }))
   }
 
-  private blocked(
-    seed: Address,
-    what: string,
-    next: string,
-    code: FindingCode = 'udp.blocked',
-  ): void {
-    this.mute.set(code, seed)
-    this.parts.findings.tell({ code, grave: true, what, ...advise(next) })
-    this.parts.say('warn', `${what}. ${next}`)
+  private blocked(seed: Address, finding: Finding): void {
+    this.mute.set(finding.code, seed)
+    this.parts.findings.tell(finding)
+    this.parts.say('warn', describeFinding(finding).text)
   }
 
   /** A seed has answered, or a member is up: it may be the seed that was silent. */
@@ -205,7 +187,7 @@ export class Reach implements Acquaintance {
     if (finding === undefined || now() - (this.told.get(hostId) ?? -Infinity) < HOUR) return
     if (this.told.size >= TOLD_MAX) this.told.clear()
     this.told.set(hostId, now())
-    say('warn', `${finding.what}. ${finding.next}`)
+    say('warn', describeFinding(finding).text)
   }
 
   /** The view of gossip, which takes a seed that leads back to this agent for a silent one. */
@@ -245,10 +227,6 @@ export class Reach implements Acquaintance {
 
 function hostOf(address: Address): string {
   return splitAddress(address)?.host ?? ''
-}
-
-function portOf(address: Address): number {
-  return splitAddress(address)?.port ?? 0
 }
 
 /** Asked twice before it counts as closed: this agent may have stood still itself. */

@@ -1,5 +1,5 @@
 /** Whether an agent does its work, and if not, why: one sentence for each thing that is missing. */
-import { seedTrouble } from '../../cluster/reports/no-ring.js'
+import { describeSilentSeed } from '../../cluster/reports/findings/ring-findings.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
 
@@ -76,7 +76,7 @@ function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): r
       const message = `Seed ${place} belongs to another cluster than ${view.cluster}.`
       return [{ code: 'seed.foreign', message }]
     }
-    const { does } = seedTrouble(known ?? { address })
+    const does = describeSilentSeed(known ?? { address })
     const tries = known?.leadsTo === undefined ? ` (${known?.tries ?? 0} tries)` : ''
     return [{ code: 'seed.silent', message: `Seed ${place} ${does}${tries}.` }]
   })

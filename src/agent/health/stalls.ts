@@ -2,7 +2,7 @@
  * How often this process stood still: a busy or paused host, a long collection, a swap. The others
  * suspect it meanwhile and cannot know why, so it tells them, as a finding about itself.
  */
-import { advise } from '../../base/advice.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import type { Findings } from './own-findings.js'
 
@@ -32,14 +32,7 @@ export function stallsTold(findings: Findings, now: () => Millis) {
     timer = undefined
     if (lately.length < TIMES) return findings.over('node.stalled')
     const longest = Math.max(...lately.map(({ millis }) => millis))
-    findings.tell({
-      code: 'node.stalled',
-      grave: false,
-      what: `it stood still ${lately.length} times in 5 minutes, for up to ${(longest / 1000).toFixed(1)} s`,
-      ...advise(
-        'Look at the load of its host, its memory and swap, and whether its virtual machine is paused.',
-      ),
-    })
+    findings.tell(createFinding('node.stalled', { pauses: lately.length, longestMs: longest }))
     timer = setTimeout(say, PERIOD).unref()
   }
 

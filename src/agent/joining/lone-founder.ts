@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path'
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { shellWord } from '../../base/shell-word.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import { DATAGRAM_MAX } from '../../gossip/dissemination/message-sender.js'
 import { ClusterIdentity } from '../../gossip/wire/cluster-identity.js'
 import { decode } from '../../gossip/wire/codec.js'
@@ -150,12 +150,7 @@ export function belongsTo(
   // The new directory belongs to a cluster of the usual name by now.
   const steps =
     cluster === given.cluster ? [comeBack(...told)] : ['Stop this agent', ...startAnew(...told)]
-  return {
-    code: 'node.outside',
-    grave: false,
-    what: `its host belongs to a cluster already, as the agent at ${address} shows, and its data directory is new`,
-    ...advise(...steps),
-  }
+  return createFinding('node.outside', { reason: 'empty-data-directory', member: address }, steps)
 }
 
 interface Member {

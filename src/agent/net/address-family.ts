@@ -2,8 +2,7 @@
  * Reports members that advertise an IPv6 address to an agent whose sockets are IPv4-only. Such a
  * member can still reach this agent, so it looks alive while every message to it is dropped.
  */
-import { splitAddress } from '../../base/address.js'
-import { advise } from '../../base/advice.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { Address } from '../../base/machine.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
@@ -45,18 +44,7 @@ export class AddressFamilyCheck {
     const [member] = this.unreachable.values()
     if (member === undefined) return findings.over('address.family')
     const others = this.unreachable.size - 1
-    findings.tell({
-      code: 'address.family',
-      grave: true,
-      what:
-        `this agent uses only IPv4 (${address}) and cannot send to ${member.name}, which ` +
-        `advertises the IPv6 address ${member.address}` +
-        (others === 0 ? '' : `, or to ${others} more of the members`),
-      ...advise(
-        `Restart ${member.name} with --advertise set to its IPv4 address.`,
-        'Alternatively, if this host has IPv6 connectivity, restart this agent with ' +
-          `--bind [::]:${splitAddress(address)?.port ?? 0}.`,
-      ),
-    })
+    const evidence = { address, member: { name: member.name, address: member.address }, others }
+    findings.tell(createFinding('address.family', evidence))
   }
 }

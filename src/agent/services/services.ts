@@ -5,9 +5,8 @@
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { advise } from '../../base/advice.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import { splitAddress } from '../../base/address.js'
-import { listed } from '../../base/listed.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
 import { utf8Length } from '../../base/utf8.js'
@@ -288,14 +287,13 @@ export class Services {
     const lost = [...new Set(failing.map(({ name }) => name))].filter(
       (name) => !this.host.isUp(name),
     )
-    const fail = `${listed(failing.map(({ id }) => id))} ${failing.length === 1 ? 'fails' : 'fail'}`
-    const none = lost.length === 0 ? '' : `, and no ${listed(lost, 'or')} is up`
-    this.host.findings.tell({
-      code: 'service.failing',
-      grave: lost.length > 0,
-      what: `${fail}${none}: ${beginningOf(failing[0]?.words ?? '')}`,
-      ...advise('Look at its log, and start it again.'),
-    })
+    this.host.findings.tell(
+      createFinding('service.failing', {
+        instances: failing.map(({ id }) => id),
+        unavailable: lost,
+        output: beginningOf(failing[0]?.words ?? ''),
+      }),
+    )
   }
 }
 

@@ -194,6 +194,13 @@ export class Founding {
     return record.members.some(({ hostId }) => hostId === this.self)
   }
 
+  /** How many nodes are to bootstrap the ring, and how many are ready; null without `expect`. */
+  get progress(): { readonly expected: number; readonly present: number } | null {
+    if (this.expect === 0) return null
+    const others = this.present().filter((hostId) => hostId !== this.self && this.waits(hostId))
+    return { expected: this.expect, present: others.length + 1 }
+  }
+
   /** The founders as this node sees them: the members of its pledge, or the first waiting nodes. */
   private listed(): HostId[] {
     const { value } = this.pledge

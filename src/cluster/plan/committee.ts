@@ -204,8 +204,16 @@ export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean
 }
 
 /** Whether a majority is of no use any more, of the lock voters or of the committee they copy from. */
-function isLost({ voters, before }: LockVoters, isUseless: (hostId: HostId) => boolean): boolean {
-  return [voters, before].some((those) => {
+function isLost(locks: LockVoters, isUseless: (hostId: HostId) => boolean): boolean {
+  return findLostLockQuorum(locks, isUseless) !== undefined
+}
+
+/** Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum. */
+export function findLostLockQuorum(
+  { voters, before }: LockVoters,
+  isUseless: (hostId: HostId) => boolean,
+): readonly HostId[] | undefined {
+  return [voters, before].find((those) => {
     const left = those.filter((hostId) => !isUseless(hostId))
     return those.length > 0 && left.length < majority(those.length)
   })

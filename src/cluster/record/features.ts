@@ -74,6 +74,9 @@ export const FEATURE_LEVELS = {
   datacenterFencing: 5,
   /** The reasons in a ring record are codes with values instead of English sentences. */
   reasonCodes: 5,
+
+  /** Gossiped findings carry their evidence, and their commands and settings as values. */
+  findingEvidence: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

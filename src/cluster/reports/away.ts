@@ -1,6 +1,7 @@
 /** Which members of the ring are down, what the ring lacks without them, and what to do about it. */
-import { sayAll, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
+import { command, msg } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import {
@@ -12,7 +13,7 @@ import {
 } from '../record/record.js'
 import { calledIn, heirOf, removing, recoverySteps, type Lacking } from '../recovery-advice.js'
 import { areDeaf, encryptionIn } from './encryption-fact.js'
-import { findingsIn, refusing } from './findings-fact.js'
+import { findingsIn, getMismatchedAddresses, refusing } from './findings-fact.js'
 import {
   ableWithout,
   lackingWithout,
@@ -72,8 +73,8 @@ export function awayFrom(record: RingRecord, view: GossipView, ring: RingView): 
 /** For members that run, and say themselves why they write nothing. */
 export function seeingTo(record: RingRecord, hostIds: readonly HostId[]): AdvisedStep[] {
   const names = hostIds.flatMap((hostId) => memberOf(record, hostId)?.name ?? [])
-  const how = `First mend the disk or the store of ${listed(names)}, as \`murmur doctor\` says`
-  return names.length === 0 ? [] : [{ do: 'mend', how }]
+  const fix = msg`First fix the disk or the store of ${listed(names)}. ${command('doctor')} shows the error`
+  return names.length === 0 ? [] : [manualStep(fix)]
 }
 
 /**
@@ -102,13 +103,11 @@ function backToAll(
   const others = new Set(lost.filter((each) => !old.includes(each)).map(({ hostId }) => hostId))
   const back = [
     ...keyless(members, record, others),
-    ...failing.map(({ name }): AdvisedStep => {
-      return { do: 'mend', how: `See to the disk of ${name} first: it could not be written` }
-    }),
+    ...failing.map(({ name }) => manualStep(`First fix the disk of ${name}: writes to it failed`)),
     ...backFrom(record, members, ring, others, seen.lacking),
   ]
   const renewed = old.flatMap((each) => {
-    const why = `since the disk of ${each.name} is an earlier copy`
+    const why = `since the disk of ${each.name} is stale`
     const [first, ...more] = successionOf(record, seen, each) ?? []
     return first === undefined ? [] : [{ ...first, why }, ...more]
   })
@@ -128,7 +127,7 @@ export function stepsOfWaiting(
   const record = ring.current?.record
   if (steps.length === 0 || record === undefined) return steps
   const away = awayFrom(record, view, ring)
-  const isOfAll = sayAll(steps) === sayAll(recoverySteps(record, [...away.down]))
+  const isOfAll = JSON.stringify(steps) === JSON.stringify(recoverySteps(record, [...away.down]))
   const isOwn = (away.lacking === 'voters' || isOfAll) && away.steps.length > 0
   return asTypedHere(isOwn ? away.steps : steps, view)
 }
@@ -148,7 +147,7 @@ function lockedOut(
   const told = members
     .filter(({ liveness }) => liveness !== 'down')
     .flatMap((member) => findingsIn(member).filter(({ code }) => code === 'key.unknown'))
-    .flatMap(({ what }) => what.split(/[ ,]+/))
+    .flatMap(getMismatchedAddresses)
   const apart = record.members.filter((each) => {
     if (!down.has(each.hostId)) return false
     const address = members.find(({ hostId }) => hostId === each.hostId)?.address ?? each.address
@@ -165,7 +164,7 @@ function lockedOut(
   })
   const names = to.map(({ name }) => name)
   // One that lost its data directory may have founded a ring with a key of its own.
-  const why = `once \`murmur doctor\` on the host of ${theirs.name} names no ring of its own`
+  const why = `unless the doctor on the host of ${theirs.name} reports that it bootstrapped a ring alone`
   return [
     {
       ...{ do: 'copy keyring', from: from.name, to: names },
@@ -224,7 +223,7 @@ function keyless(
 export function askingThere(node: string): AdvisedStep[] {
   return [
     { do: 'run', argv: ['murmur', 'doctor'], on: node },
-    { do: 'mend', how: 'Do what it says there, and change nothing here before' },
+    { do: 'mend', how: 'Follow the steps shown there before you change anything here' },
   ]
 }
 
@@ -248,7 +247,7 @@ function backFrom(
     const names = [...new Set([...anew.values()].map(({ name }) => name))]
     const joining: AdvisedStep = {
       do: 'wait',
-      for: `${listed(names)} can join the ring after that, without the former disk`,
+      for: `${listed(names)} can then join the ring as a new node`,
     }
     return [...recoverySteps(record, others, lacking), joining]
   }
@@ -265,7 +264,7 @@ function backFrom(
       // The ring asks the operator first, and it has said how.
       if (outside?.steps.some((step) => isReplacing(step, each)) === true) return outside.steps
       if (isAsked || outside !== undefined) {
-        const what = `${calledBeside(other, each)} takes the place of ${each.name} once it may join`
+        const what = `${calledBeside(other, each)} replaces ${each.name} as soon as it can join`
         return [{ do: 'wait' as const, for: what }]
       }
       return withoutDisk(record, each, other, lacking)
@@ -335,7 +334,7 @@ function withoutDisk(
     ? [
         {
           ...remove,
-          why: `since ${name} came back as a new node, without its former disk`,
+          why: `since ${name} has rejoined as a new node with an empty disk`,
         },
       ]
     : [restart, { ...remove, loses: [name] }]

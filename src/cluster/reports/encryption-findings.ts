@@ -2,12 +2,16 @@
  * How far a cluster has come from plain traffic to sealed, or from one key to the next: the next step, and
  * the nodes that are not ready for it. A cluster without any keyring has no findings.
  */
-import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import type { AdvisedStep } from '../../base/advice.js'
+import { listed } from '../../base/listed.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { RecordMember } from '../record/record.js'
 import { encryptionIn, LAST_KEY_ID, type EncryptionSaid } from './encryption-fact.js'
-import type { Finding } from './finding.js'
+import { createFinding, type Finding } from './finding.js'
+import { withVerb } from './findings/definition.js'
+import type { AwaitedNodes, RotationStage } from './findings/security-findings.js'
 
 interface Node extends EncryptionSaid {
   readonly hostId: HostId
@@ -22,16 +26,16 @@ type Restarting = (node: Pick<Node, 'hostId' | 'name'>, flags: string[]) => read
 
 /** In the order in which a cluster takes them. Nodes that are two steps apart do not hear each other. */
 const MODES = ['off', 'accept', 'prefer', 'require']
-/** A flag wins over the file. */
-const WHERE =
-  'on one node after another, in the first line of its keyring. One that has --encryption is restarted with the new mode, ' +
-  'once `murmur drain --check` on its host says that it may stop; in a ring that can spare no node, requests fail until it is back'
-/** What to do next, by the lowest mode that any node has, once all have a keyring. */
-const NEXT: Readonly<Record<string, string>> = {
-  accept: `All can decrypt: change to \`encryption prefer\`, ${WHERE}`,
-  prefer: `All encrypt: change to \`encryption require\`, ${WHERE}`,
+
+/** The steps to the next mode, once all nodes have a keyring. A flag overrides the keyring file. */
+function switchMode(mode: string): MessageText[] {
+  return [
+    `On one node at a time, change the first line of the keyring to \`encryption ${mode}\``,
+    msg`Restart a node that has ${setting('encryption')} with the new mode instead, once
+      ${remoteCommand('drain --check')} on its host reports that it is safe to stop. If the ring has
+      no spare node, requests fail until it is back`,
+  ]
 }
-const SHOWN = 3
 
 /** @param ring its members: one that has left gossip, or was not met since the start, comes back with the keys that it had */
 export function encryptionFindings(
@@ -64,18 +68,25 @@ function partly(here: readonly Node[], all: readonly Node[], restarting: Restart
   const behind = here.filter((node) => rank(node) === least)
   const [first] = behind
   if (first === undefined || first.mode === 'require') return []
-  const what = `not all messages between agents are encrypted: ${names(behind)} at encryption ${MODES[least]}`
+  const evidence = { mode: first.mode, nodes: namesOf(behind) }
+  const nextMode = MODES[least + 1] ?? 'require'
   const deaf = here.find((node) => rank(node) >= least + 2)
   if (deaf !== undefined) {
-    const split = `${what}, and ${deaf.name} is at ${deaf.mode}: they do not hear each other`
-    const back = `Set ${deaf.name} back to ${MODES[least + 1]} until all others are there too.`
-    return [{ code: 'encryption.partial', grave: true, what: split, ...advise(back) }]
+    const tooFar = { name: deaf.name, mode: deaf.mode }
+    const back = `Set ${deaf.name} back to mode ${nextMode} until all other nodes are in that mode`
+    return [createFinding('encryption.partial', { ...evidence, tooFar }, [back])]
   }
   const unready = all.filter((node) => node.isDown && rank(node) < least)
-  const how = NEXT[first.mode]
-  const steps = how === undefined ? keying(first, here, restarting) : [how]
-  const told = unready.length === 0 ? { what, ...advise(...steps) } : waitingFor(unready, what)
-  return [{ code: 'encryption.partial', grave: false, ...told }]
+  if (unready.length > 0)
+    return [
+      createFinding(
+        'encryption.partial',
+        { ...evidence, ...awaited(unready) },
+        startFirst(unready),
+      ),
+    ]
+  const steps = first.mode === 'off' ? keying(first, here, restarting) : switchMode(nextMode)
+  return [createFinding('encryption.partial', evidence, steps)]
 }
 
 /** One node at a time gets its first keyring: the finding then names the next one. */
@@ -86,25 +97,26 @@ function keying(node: Node, here: readonly Node[], restarting: Restarting): Advi
 }
 
 /** Members that are away come back with the keyring that they had: the others take no step that would shut them out. */
-function waitingFor(away: readonly Node[], what: string): Pick<Finding, 'what'> & Advice {
-  const change: AdvisedStep = {
-    do: 'wait',
-    for: `change no keyring and no --encryption before ${names(away)} back`,
-  }
-  const would = away.some(({ isUnheard }) => isUnheard) ? 'might' : 'would'
-  return {
-    what: `${what}; ${names(away)} down, and ${would} not hear the others after the next step`,
-    ...advise({ do: 'start', nodes: away.map(({ name }) => name) }, change),
-  }
+function startFirst(away: readonly Node[]): AdvisedStep[] {
+  const nodes = namesOf(away)
+  return [
+    { do: 'start', nodes },
+    {
+      do: 'wait',
+      for: `do not change any keyring or encryption mode until ${withVerb(nodes)} back`,
+    },
+  ]
+}
+
+function awaited(away: readonly Node[]): AwaitedNodes {
+  return { down: namesOf(away), isUncertain: away.some(({ isUnheard }) => isUnheard) }
 }
 
 function rotation(here: readonly Node[], all: readonly Node[]): Finding[] {
   const keyed = here.filter(({ keys }) => keys.length > 0)
   const [newest, ...older] = newestFirst([...new Set(keyed.flatMap(({ keys }) => keys))])
   if (newest === undefined || older.length === 0) return []
-  return (
-    apartIn(keyed) ?? [{ code: 'key.rotation', grave: false, ...nextOf(newest, older, keyed, all) }]
-  )
+  return apartIn(keyed) ?? [nextOf(newest, older, keyed, all)]
 }
 
 /** Each key has a higher id than the one before, and after the last id they begin again. */
@@ -125,15 +137,17 @@ function apartIn(keyed: readonly Node[]): Finding[] | undefined {
   const [best = unheard] = [...keyed].sort(
     (a, b) => changed(a).length - changed(b).length || b.keys.length - a.keys.length,
   )
-  const what =
-    `${unheard.name} encrypts with the key ${unheard.keys[0]}, and ` +
-    `${names(deafTo(unheard), 'lacks', 'lack')} it`
+  const evidence = {
+    node: unheard.name,
+    key: unheard.keys[0] ?? '',
+    missingOn: namesOf(deafTo(unheard)),
+  }
   const copy: AdvisedStep = {
     do: 'copy keyring',
     from: best.name,
     to: changed(best).map(({ name }) => name),
   }
-  return [{ code: 'key.unknown', node: unheard.name, grave: true, what, ...advise(copy) }]
+  return [createFinding('key.unknown', evidence, [copy])]
 }
 
 /** Add the new key everywhere, seal with it everywhere, remove the old one everywhere. */
@@ -142,42 +156,47 @@ function nextOf(
   older: readonly string[],
   keyed: readonly Node[],
   all: readonly Node[],
-): Pick<Finding, 'what'> & Advice {
-  const [id, old] = [idOf(newest), older.map(idOf).join(', ')]
-  const without = keyed.filter(({ keys }) => !keys.includes(newest))
-  const awayUnless = (isReady: (keys: readonly string[]) => boolean): Node[] =>
-    all.filter(({ isDown, keys }) => isDown && !isReady(keys))
+): Finding {
+  const [keyId, oldKeyIds] = [idOf(newest), older.map(idOf)]
+  /** Advises `step`, unless a node that is down would be cut off by it. */
+  const report = (
+    stage: RotationStage,
+    step: string,
+    isReady: (keys: readonly string[]) => boolean,
+  ): Finding => {
+    const unready = all.filter(({ isDown, keys }) => isDown && !isReady(keys))
+    return unready.length === 0
+      ? createFinding('key.rotation', stage, [step])
+      : createFinding('key.rotation', { ...stage, ...awaited(unready) }, startFirst(unready))
+  }
+  const without = namesOf(keyed.filter(({ keys }) => !keys.includes(newest)))
   if (without.length > 0) {
-    const what = `the key ${id} is not everywhere yet: ${names(without, 'lacks', 'lack')} it`
-    const add = 'Add it there as the last line of the keyring. No agent may encrypt with it before.'
-    // Each host may have made a new key of its own, and a keyring with two of one id is refused.
+    const add = `Add key ${keyId} as the last line of the keyring on ${listed(without)}. No agent may encrypt with it before that`
+    // Each host may have generated its own new key, and a keyring with a duplicate ID is rejected.
     const from = keyed.find(({ keys }) => keys.includes(newest))?.name ?? ''
-    const copy = { do: 'copy keyring', from, to: without.map(({ name }) => name) } as const
-    return { what, ...advise(older.map(idOf).includes(id) ? copy : add) }
+    const copy = { do: 'copy keyring', from, to: without } as const
+    const stage = { stage: 'distribute', keyId, pending: without } as const
+    return createFinding('key.rotation', stage, [oldKeyIds.includes(keyId) ? copy : add])
   }
-  const former = keyed.filter(({ keys: [seals] }) => seals !== newest)
-  if (former.length > 0) {
-    const what = `all have the key ${id}, and ${names(former, 'encrypts', 'encrypt')} with an older one`
-    const unready = awayUnless((keys) => keys.includes(newest))
-    return unready.length > 0
-      ? waitingFor(unready, what)
-      : { what, ...advise(`Move the key ${id} before the other keys in the keyring there.`) }
-  }
-  const what = `all encrypt with the key ${id}, and the key ${old} is still accepted`
-  // One that has the key and does not encrypt with it yet would not be heard once the old key is gone.
-  const unready = awayUnless(([seals]) => seals === newest)
-  return unready.length > 0
-    ? waitingFor(unready, what)
-    : { what, ...advise(`Remove the key ${old} from the keyrings.`) }
+  const pending = namesOf(keyed.filter(({ keys: [seals] }) => seals !== newest))
+  if (pending.length > 0)
+    return report(
+      { stage: 'activate', keyId, pending },
+      `Move key ${keyId} above the other keys in the keyring on ${listed(pending)}`,
+      (keys) => keys.includes(newest),
+    )
+  // A node that does not encrypt with the new key yet would be cut off once the old key is gone.
+  return report(
+    { stage: 'retire', keyId, oldKeyIds },
+    `Remove key ${oldKeyIds.join(', ')} from all keyrings`,
+    ([seals]) => seals === newest,
+  )
 }
 
 function idOf(key: string): number {
   return Number(key.split(':')[0])
 }
 
-/** `n1 is`, `n1, n2, n3 and 3 more are`. */
-function names(nodes: readonly Node[], one = 'is', many = 'are'): string {
-  const shown = nodes.slice(0, SHOWN).map(({ name }) => name)
-  const more = nodes.length > shown.length ? ` and ${nodes.length - shown.length} more` : ''
-  return `${shown.join(', ')}${more} ${nodes.length === 1 ? one : many}`
+function namesOf(nodes: readonly Node[]): string[] {
+  return nodes.map(({ name }) => name)
 }

@@ -1,55 +1,111 @@
 /**
- * What a node finds wrong with itself, as a fact of gossip, so that the doctor of any agent can tell it:
- * no other node can see its disk, its certificate or its rows.
+ * The findings that a node reports about itself. No other node can see its disk, its certificate or
+ * its rows, so it gossips them for the doctor of every agent.
  */
-import { advise, sayAll, type AdvisedStep } from '../../base/advice.js'
+import { advise, type AdvisedStep } from '../../base/advice.js'
 import { beginning, cut, encoded, first, flag, pair, struct, text } from '../../base/codec.js'
+import { isTooDeep, parsedJson } from '../../base/json.js'
+import { findAddresses, parseLegacyMessage } from '../../base/legacy-text.js'
+import type { Address } from '../../base/machine.js'
 import { readSteps, stepsText } from '../../base/steps-text.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { hasFeature } from '../record/features.js'
-import type { Finding, FindingCode } from './finding.js'
+import { getFixedImpact, type Finding, type FindingCode } from './finding.js'
 
 export const FINDINGS_FACT = 'findings'
 
-/** Most findings that one node publishes. */
-const MOST = 12
-/** In bytes, as programs of all releases read them; longer sentences are cut. A command is never as long. */
+const MAX_FINDINGS = 12
+/** The most bytes that all findings of a node may take. Twelve without details take fewer. */
+const MAX_FACT_BYTES = 32_768
+const MAX_STEPS_BYTES = 750
+const MAX_DETAILS_BYTES = 2000
+
+/** Longer text is truncated. No command is that long. */
 const sentence = cut(900)
-/** Bytes of a fact; twelve findings take fewer. */
-const CAPACITY = 32_768
 
-const Told = first(struct({ code: text(64), grave: flag, what: sentence, next: sentence }), MOST)
+// Each format appends a list to the one before, with one entry for each finding. An entry is '' if
+// it would be too long.
+const TextOnly = first(
+  struct({ code: text(64), grave: flag, what: sentence, next: sentence }),
+  MAX_FINDINGS,
+)
+const WithSteps = pair(TextOnly, first(text(MAX_STEPS_BYTES), MAX_FINDINGS))
+/** Adds `{ evidence, steps }` as JSON. These steps keep their commands and settings as values. */
+const WithDetails = pair(WithSteps, first(text(MAX_DETAILS_BYTES), MAX_FINDINGS))
 
-/** In bytes: findings with more are told as text alone. */
-const STEPS = 750
-/** The steps of each finding, behind all of them; '' where its text says as much. */
-const WithSteps = pair(Told, first(text(STEPS), MOST))
-
-type Published = Omit<Finding, 'steps'> & { readonly steps?: readonly AdvisedStep[] }
+type Published = Pick<Finding, 'code' | 'grave' | 'what' | 'next'> &
+  Partial<Pick<Finding, 'steps' | 'evidence'>>
 
 /**
- * @param features the level of the ring
- * @returns null: nothing is wrong, and no fact is needed
+ * @param features the feature level of the ring
+ * @returns null if there is nothing to report
  */
 export function findingsFactBytes(all: readonly Published[], features = 0): Uint8Array | null {
   if (all.length === 0) return null
-  return hasFeature(features, 'findingSteps')
-    ? encoded(WithSteps, [all, all.map(({ steps = [] }) => textOf(steps))], CAPACITY)
-    : encoded(Told, all, CAPACITY)
+  if (!hasFeature(features, 'findingSteps')) return encoded(TextOnly, all, MAX_FACT_BYTES)
+  const withSteps = [all, all.map(({ steps = [] }) => encodeSteps(steps))] as const
+  if (hasFeature(features, 'findingEvidence')) {
+    const capacity = MAX_FACT_BYTES + MAX_FINDINGS * (MAX_DETAILS_BYTES + 2)
+    const bytes = encoded(WithDetails, [withSteps, all.map(encodeDetails)], capacity)
+    if (bytes.length <= MAX_FACT_BYTES) return bytes
+  }
+  return encoded(WithSteps, withSteps, MAX_FACT_BYTES)
 }
 
-function textOf(steps: readonly AdvisedStep[]): string {
-  const told = steps.every((step) => step.do === 'mend') ? '' : stepsText(steps)
-  return utf8Length(told) > STEPS ? '' : told
+function encodeSteps(steps: readonly AdvisedStep[]): string {
+  const json = steps.every((step) => step.do === 'mend') ? '' : stepsText(steps)
+  return utf8Length(json) > MAX_STEPS_BYTES ? '' : json
+}
+
+function encodeDetails({ evidence, steps }: Published): string {
+  const json = JSON.stringify({ evidence, steps })
+  return utf8Length(json) > MAX_DETAILS_BYTES ? '' : json
+}
+
+export function readFindings(bytes: Uint8Array): readonly Finding<string>[] {
+  const [[texts, steps], details] = beginning(WithDetails, bytes) ?? [
+    beginning(WithSteps, bytes) ?? [beginning(TextOnly, bytes) ?? [], []],
+    [],
+  ]
+  return texts.map((each, index) => {
+    const detail = decodeDetails(details[index] ?? '')
+    const known = detail.steps ?? readSteps(steps[index] ?? '')
+    const advice = known ? advise(...known) : { ...advise(parseLegacyMessage(each.next)), ...each }
+    return { ...each, impact: getFixedImpact(each.code), evidence: detail.evidence, ...advice }
+  })
+}
+
+function decodeDetails(json: string): {
+  readonly evidence: object
+  readonly steps?: readonly AdvisedStep[] | undefined
+} {
+  const details = json === '' ? undefined : parsedJson(json)
+  if (!isObject(details) || isTooDeep(details)) return { evidence: {} }
+  return {
+    evidence: 'evidence' in details && isObject(details.evidence) ? details.evidence : {},
+    steps: 'steps' in details ? readSteps(JSON.stringify(details.steps)) : undefined,
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** The addresses of the peers with other keys that a `key.unknown` finding names. */
+export function getMismatchedAddresses({ evidence, what }: Finding<string>): readonly Address[] {
+  if (!('peers' in evidence) || !Array.isArray(evidence.peers)) return findAddresses(what)
+  return evidence.peers.flatMap((peer: unknown) =>
+    isObject(peer) && 'address' in peer && typeof peer.address === 'string' ? [peer.address] : [],
+  )
 }
 
 export function findingsTold({ members }: Pick<GossipView, 'members'>): Finding<string>[] {
   return members.flatMap(toldBy)
 }
 
-/** What a member publishes of itself while it lives, each sentence with its name. */
+/** The findings that a running member reports about itself, each prefixed with its name. */
 export function toldBy(member: MemberView): Finding<string>[] {
   if (member.gone !== null || member.liveness === 'down') return []
   return findingsIn(member).map((each) => {
@@ -62,29 +118,22 @@ export function findingsIn({ facts }: Pick<MemberView, 'facts'>): readonly Findi
   return value === undefined ? [] : readFindings(value)
 }
 
-/** Live nodes whose store takes no rows, by their own word: they count for no majority of copies. */
+/** Running nodes that report that they reject writes. They count towards no quorum of replicas. */
 export function refusing(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
-  return telling(view, 'rows.refused')
+  return findReporters(view, 'rows.refused')
 }
 
-/** Live nodes that do not vote on locks, by their own word. They may still vote on the ring. */
+/** Running nodes that report that they do not vote on locks. They may still vote on the ring. */
 export function muteOnLocks(view: Pick<GossipView, 'members'>): ReadonlySet<HostId> {
-  return telling(view, 'locks.old-disk')
+  return findReporters(view, 'locks.old-disk')
 }
 
-function telling({ members }: Pick<GossipView, 'members'>, told: FindingCode): ReadonlySet<HostId> {
-  const found = members.filter(
-    (member) => member.liveness !== 'down' && findingsIn(member).some(({ code }) => code === told),
+function findReporters(
+  { members }: Pick<GossipView, 'members'>,
+  code: FindingCode,
+): ReadonlySet<HostId> {
+  const reporters = members.filter(
+    (member) => member.liveness !== 'down' && findingsIn(member).some((each) => each.code === code),
   )
-  return new Set(found.map(({ hostId }) => hostId))
-}
-
-export function readFindings(bytes: Uint8Array): readonly Finding<string>[] {
-  const [told, steps] = beginning(WithSteps, bytes) ?? [beginning(Told, bytes) ?? [], []]
-  return told.map((each, i) => {
-    const known = readSteps(steps[i] ?? '')
-    return known
-      ? { ...each, next: sayAll(known), steps: known }
-      : { ...each, steps: advise(each.next).steps }
-  })
+  return new Set(reporters.map(({ hostId }) => hostId))
 }

@@ -1,15 +1,20 @@
 /** Why an agent belongs to no ring, and what its seeds have to do with it. */
-import { advise, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { GossipView, MemberView, SeedView } from '../../gossip/view.js'
+import type { GossipView, MemberView } from '../../gossip/view.js'
 import { EPHEMERAL_FACT } from '../ring-fact.js'
-import type { Finding } from './finding.js'
+import { createFinding, type Finding } from './finding.js'
+import { counted } from './findings/definition.js'
+import type { SilentSeed } from './findings/ring-findings.js'
 import { findingsIn } from './findings-fact.js'
 import type { PeerView, RingView } from './ring-view.js'
 
-/** Digits of the id of a ring, and of the digest of a record, that people are shown. */
-export const DIGITS_SHOWN = 12
+export const JOINS_AUTOMATICALLY: AdvisedStep = {
+  do: 'wait',
+  for: 'the node joins automatically. If it does not, its log has the reason',
+}
 
 /** The nodes that say that they hold a record of another ring of this name. */
 export function inOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId> {
@@ -33,18 +38,10 @@ export function seedForeign({ cluster, seeds, members }: GossipView, ring: RingV
   const isNamesake = ring.current !== null && stillInOtherRings({ members }, ring).length > 0
   if (isNamesake || ring.foreigners.length > 0) return []
   // A member cannot change its cluster: its data belongs to that one.
-  const orElse =
-    ring.current === null
-      ? ', or start it with the --cluster of the seed and an empty --data-dir'
-      : ''
+  const canSwitch = ring.current === null
   return seeds
     .filter(({ state }) => state === 'foreign')
-    .map(({ address }) => ({
-      code: 'seed.foreign',
-      grave: true,
-      what: `the seed ${address} belongs to another cluster, this agent to ${cluster}`,
-      ...advise(`Give this agent seeds of its own cluster${orElse}.`),
-    }))
+    .map(({ address: seed }) => createFinding('seed.foreign', { seed, cluster, canSwitch }))
 }
 
 /** What an agent finds of itself that keeps it from its ring, or from founding one. */
@@ -59,75 +56,73 @@ export function ringMissing(view: GossipView, ring: RingView): Finding[] {
   // After a recovery the survivors go on in a ring that this agent takes for a stranger to the one that it met first.
   const [heir] = ring.foreigners
   if (heir !== undefined && ring.peers.length > 0 && ring.peers.every(({ present }) => !present)) {
-    const what = `the ring ${heir.id.slice(0, DIGITS_SHOWN)} has taken the place of the one that this agent was to join`
-    const advice = advise('Start this agent again: it then joins')
-    return [{ code: 'node.outside', grave: false, what, ...advice }]
+    const evidence = { reason: 'ring-superseded', clusterId: heir.id } as const
+    return [createFinding('node.outside', evidence, ['Restart this agent to join the new ring'])]
   }
-  const clusters = new Set(ring.peers.map(({ clusterId }) => clusterId.slice(0, DIGITS_SHOWN)))
-  for (const { id } of ring.foreigners) clusters.add(id.slice(0, DIGITS_SHOWN))
-  if (clusters.size > 1) {
-    const what = `two rings have the name ${view.cluster}: ${[...clusters].join(', ')}`
-    const advice = advise('Give this agent seeds of only one of them.')
-    return [{ code: 'ring.several', grave: true, what, ...advice }]
-  }
+  const clusterIds = [
+    ...new Set([
+      ...ring.peers.map(({ clusterId }) => clusterId),
+      ...ring.foreigners.map(({ id }) => id),
+    ]),
+  ]
+  if (clusterIds.length > 1)
+    return [createFinding('ring.several', { cluster: view.cluster, clusterIds })]
   if (ring.pledged !== '') return [founding(view, ring)]
   const outside = notJoined(view, ring)
   if (outside !== undefined) return [outside]
   if (ring.obstacle !== null) {
-    const { why: what, next, steps } = ring.obstacle
-    return [{ code: 'ring.too-large', grave: true, what, next, steps }]
+    const { why: reason, steps } = ring.obstacle
+    return [createFinding('ring.too-large', { reason }, steps)]
   }
-  // A ring is founded with nobody before the seeds are right.
-  if (seedForeign(view, ring).length > 0) return []
-  // Behind a silent seed there may be a ring: one that is founded here would stay beside it for ever.
-  const silent = view.seeds.find(({ state }) => state === 'trying')
-  if (silent !== undefined) {
-    const { does, how } = seedTrouble(silent)
-    const what = `there is no ring yet, and the seed ${silent.address} ${does}`
-    return [{ code: 'ring.none', grave: false, what, ...advise(how) }]
-  }
-  const found: AdvisedStep = {
-    do: 'run',
-    argv: ['murmur', 'cluster', 'found'],
-    when: 'all there',
-  }
-  // An agent that was told of nobody cannot know whether its host had a cluster before it lost its disk.
-  const isUntold = view.seeds.length === 0 && view.members.length === 1
-  const steps = [...(isUntold ? [BELONGING] : askingFounders(view)), found]
-  return [{ code: 'ring.none', grave: false, what: 'there is no ring yet', ...advise(...steps) }]
+  // No bootstrap is advised before the seeds are right.
+  return seedForeign(view, ring).length > 0 ? [] : [explainMissingRing(view, ring)]
 }
 
-/** Why a seed is still tried, and what to do about it. */
-export function seedTrouble({
-  address,
-  leadsTo,
-}: Pick<SeedView, 'address' | 'leadsTo'>): Readonly<Record<'does' | 'how', string>> {
-  switch (leadsTo) {
-    case 'self':
-      return {
-        does: 'leads back to this agent',
-        how: 'Give it the addresses of other agents as seeds, or none.',
-      }
-    case 'refused':
-      return {
-        does: 'answers, and this agent does not take it in',
-        how:
-          'After `members.full` in the log, start this agent with a larger --members-max; after `member.refused`, see to ' +
-          'the clocks of both hosts. If its node was removed, correct --seeds or --join.',
-      }
-    default:
-      return {
-        does: 'does not answer',
-        how: `Start the agent at ${address}, or correct --seeds or --join if nobody is to be there.`,
-      }
+/** The finding `ring.none`, for an agent that knows of no ring. */
+export function explainMissingRing(
+  view: Pick<GossipView, 'members' | 'seeds'>,
+  { bootstrap }: Pick<RingView, 'bootstrap'>,
+): Finding {
+  // A silent seed may have a ring, and a second one would never merge with it.
+  const seed = view.seeds.find(({ state }) => state === 'trying')
+  const silentSeed = seed && {
+    address: seed.address,
+    ...(seed.leadsTo && { leadsTo: seed.leadsTo }),
   }
+  const seedSteps = silentSeed === undefined ? [] : [fixSilentSeed(silentSeed)]
+  if (bootstrap !== null && bootstrap.present < bootstrap.expected) {
+    const { expected, present } = bootstrap
+    return createFinding('ring.none', { bootstrap, ...(silentSeed && { silentSeed }) }, [
+      msg`Start ${counted(expected - present, 'more agent')} with ${setting('expect', expected)}`,
+      ...seedSteps,
+      ...askingFounders(view),
+      msg`If the cluster is meant to be smaller and no other agent has a ring, restart with a lower
+        ${setting('expect')}`,
+    ])
+  }
+  if (silentSeed !== undefined) return createFinding('ring.none', { silentSeed }, seedSteps)
+  const argv = ['murmur', 'cluster', 'bootstrap']
+  // An agent without seeds cannot know whether its host was in a cluster before it lost its disk.
+  const isAlone = view.seeds.length === 0 && view.members.length <= 1
+  const checks = isAlone ? [REJOIN_INSTEAD] : askingFounders(view)
+  return createFinding('ring.none', {}, [...checks, { do: 'run', argv, when: 'all there' }])
 }
 
-export const BELONGING =
-  'If this host belongs to a cluster, found no ring: start this agent with an empty --data-dir, and with what `murmur cluster code` shows on another host.'
+export function fixSilentSeed({ address, leadsTo }: SilentSeed): MessageText {
+  if (leadsTo === 'self') return 'Use the addresses of other agents as seeds, or no seeds.'
+  const seeds = msg`${setting('seeds')} or ${setting('join')}`
+  if (leadsTo === undefined) return msg`Start the agent at ${address}, or correct ${seeds}.`
+  return msg`Check the log. After \`members.full\`, raise ${setting('membersMax')}. After
+    \`member.refused\`, check the clocks of both hosts. If the seed was removed from the cluster,
+    correct ${seeds}.`
+}
+
+const REJOIN_INSTEAD = msg`If this host already belongs to a cluster, do not bootstrap. Restart the
+  agent with an empty ${setting('dataDir')} and the flags that ${remoteCommand('cluster join-token')}
+  on another host shows`
 
 /** Others may have promised to found a ring with the node that this one was before it lost its disk. Only they know. */
-function askingFounders({ members }: GossipView): AdvisedStep[] {
+function askingFounders({ members }: Pick<GossipView, 'members'>): AdvisedStep[] {
   const self = members.find((member) => member.self)
   const isFormer = ({ liveness, address }: MemberView): boolean =>
     liveness === 'down' && address === self?.address
@@ -136,7 +131,10 @@ function askingFounders({ members }: GossipView): AdvisedStep[] {
   const why = 'since this node has lost its disk'
   return [
     { do: 'run', argv: ['murmur', 'doctor'], on: other.name, why },
-    { do: 'mend', how: 'If it waits there for a founder that is gone, do what it says' },
+    {
+      do: 'mend',
+      how: 'If the bootstrap there is waiting for a lost node, follow the steps shown',
+    },
   ]
 }
 
@@ -147,16 +145,11 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
   )
   const away = founders.filter(({ hostId }) => !up.has(hostId))
   const names = away.map(({ name }) => name)
-  const what =
-    `this node has promised to found the ring ${pledged.slice(0, DIGITS_SHOWN)}, and waits for ` +
-    (away.length === 0
-      ? 'the other founders'
-      : listed(away.map(({ name, hostId }) => `${name} (${hostId})`)))
+  const evidence = { clusterId: pledged, down: away.map(({ name, hostId }) => ({ name, hostId })) }
   if (away.length === 0)
-    return {
-      ...{ code: 'ring.founding', grave: false, what },
-      ...advise({ do: 'wait', for: 'the ring is there once all of them have answered' }),
-    }
+    return createFinding('ring.founding', evidence, [
+      { do: 'wait', for: 'the ring exists once all of them have responded' },
+    ])
   const others = founders.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
   // Founders on one host have the same name by default.
   const newcomers = members.filter(
@@ -167,14 +160,11 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
     do: 'mend',
     ...(emptied.length === 0
       ? { when: 'disk gone' }
-      : { why: `since ${listed(emptied)} came back without the former disk` }),
-    how:
-      `stop ${listed(others)}, move their data directories away, which hold no rows yet, and start all founders ` +
-      'again',
+      : { why: `since ${listed(emptied)} restarted with an empty disk` }),
+    how: `stop ${listed(others)}, move their data directories aside (they contain no rows yet), and start all initial members again`,
   }
   const start: AdvisedStep = { do: 'start', nodes: names }
-  const steps = advise(...(emptied.length === 0 ? [start] : []), anew)
-  return { code: 'ring.founding', grave: false, what, ...steps }
+  return createFinding('ring.founding', evidence, [...(emptied.length === 0 ? [start] : []), anew])
 }
 
 /**
@@ -194,29 +184,18 @@ export function notJoined(
   const names = there.map(({ hostId, name }) => name ?? hostId)
   const [first] = names
   if (first === undefined) return undefined
-  const have = `${listed(names)} ${names.length > 1 ? 'have' : 'has'} a ring`
   const [doubt] = [...doubts].sort((a, b) => b.epoch - a.epoch)
   if (doubt === undefined)
-    return {
-      code: 'node.outside',
-      grave: false,
-      what: `${have}, and this agent is not in it yet`,
-      ...advise({ do: 'wait', for: 'it joins by itself; if it does not, its log says why' }),
-    }
+    return createFinding('node.outside', { reason: 'joining', members: names }, [
+      JOINS_AUTOMATICALLY,
+    ])
   const keepsNothing = there.every(({ facts }) => facts?.some(({ key }) => key === EPHEMERAL_FACT))
-  const how = keepsNothing
-    ? 'Start the other voters again. If they kept nothing, all found another ring with the new copies, once the ' +
-      'former ones have been gone for 10 s'
-    : 'Start the other voters again: this agent then joins by itself'
-  return {
-    code: 'ring.frozen',
-    grave: true,
-    what:
-      `${have}, and this agent cannot join it: ${doubt.confirmed} of its voters answer, and ` +
-      `${doubt.needed} are needed`,
-    ...advise(
-      { do: 'mend', how },
-      { do: 'run', argv: ['murmur', 'doctor'], on: first, why: 'to see which they are' },
-    ),
-  }
+  const start = keepsNothing
+    ? 'Start the other voters. If they were ephemeral, the new agents bootstrap a new ring once the old ones have been gone for 10 s'
+    : 'Start the other voters. This agent then joins automatically'
+  const { confirmed, needed } = doubt
+  return createFinding('ring.frozen', { members: names, confirmed, needed }, [
+    manualStep(start),
+    { do: 'run', argv: ['murmur', 'doctor'], on: first, why: 'to see which voters are missing' },
+  ])
 }

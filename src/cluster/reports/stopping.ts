@@ -121,7 +121,7 @@ function isSteady(hostId: HostId, lately: Lately | undefined): boolean {
 
 function founding({ pledged }: RingView): Objection[] {
   if (pledged === '') return []
-  return [{ code: 'ring.founding', what: 'a ring is being founded with it, which would wait' }]
+  return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
 }
 
 /** Ranges that would have no majority without one of their replicas, in each datacenter by itself. @param ailments why some are away that seem to be there */
@@ -151,7 +151,7 @@ function rows(
     members.forEach(({ id }, member) => {
       const count = at(short, member)
       if (count === 0) return
-      const ranges = `${count} of ${size} ranges of keyspace ${name} would have no majority`
+      const ranges = `${count} of ${size} ranges of keyspace ${name} would have no quorum`
       const what = ranges + (dc === '' ? '' : ` in ${dc}`) + (ailments && `, while ${ailments}`)
       needed.set(id, [...(needed.get(id) ?? []), { code: 'rows.unavailable', what }])
     })
@@ -165,14 +165,14 @@ function votes(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
   const needed = majority(voters.length)
   const says = (left: number): Objection => ({
     code: 'ring.frozen',
-    what: `the ring would be frozen: ${left} of ${voters.length} voters left, ${needed} needed`,
+    what: `the ring would have no quorum: ${left} of ${voters.length} voters left, ${needed} needed`,
   })
   const reserve = committee(record, voters, able, says)
   if (reserve.mayFail >= 0 || record.members.length < 2) return reserve
   // A node that starts serves no rows before a majority of the voters has told it whether its disk is its last.
   const frozen: Objection = {
     code: 'ring.frozen',
-    what: 'the ring is frozen, and a node that is started again serves no rows until it is not',
+    what: 'the ring has no quorum, and a restarted node serves no rows until the quorum is restored',
   }
   return { ...reserve, needed: new Map(record.members.map(({ hostId }) => [hostId, [frozen]])) }
 }
@@ -189,7 +189,7 @@ function locks(
 ): Reserve {
   const says = (left: number): Objection => ({
     code: 'locks.frozen',
-    what: `no lock could be granted: ${left} of ${voters.length} voters on locks left, ${majority(voters.length)} needed`,
+    what: `no lock could be granted: ${left} of ${voters.length} lock voters left, ${majority(voters.length)} needed`,
   })
   // `mayFail` is about ranges and the ring alone, which can seat others by removing those that have failed.
   return { ...committee(record, voters, able, says), mayFail: Infinity }
@@ -229,7 +229,7 @@ function services(record: RingRecord, view: GossipView, there: ReadonlySet<HostI
       instances.filter((each) => each.hostId !== hostId).map(({ node }) => node),
     )
     if (hostId === undefined || more.length > 0 || others.size === 0) continue
-    const what = `no other ${name} is up: look at ${listed([...others])}`
+    const what = `it runs the only healthy instance of ${name} (check ${listed([...others])})`
     needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'service.last', what }])
   }
   return { mayFail: Infinity, needed }
@@ -245,7 +245,7 @@ function moving(record: RingRecord, there: ReadonlySet<HostId>): Reserve {
       const left = group.filter((hostId) => there.has(hostId))
       mayFail = Math.min(mayFail, left.length - majority(group.length))
     }
-    const what = `rows are copied to it or from it (${describe(record, move)}), which would wait`
+    const what = `a range movement (${describe(record, move)}) would have to wait for it`
     for (const hostId of new Set([...targets, ...olds.flat()]))
       needed.set(hostId, [...(needed.get(hostId) ?? []), { code: 'movement.waits', what }])
   }

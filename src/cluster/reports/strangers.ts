@@ -1,15 +1,16 @@
 /** Nodes that are seen and are no members of this ring: of another one, not joined yet, or gone for good. */
 import type { Address } from '../../base/machine.js'
-import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
+import { command, msg, setting } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { keptIn } from '../changes/copy-fact.js'
 import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../record/record.js'
-import { calledIn, joiningAnew, whyBanned } from '../recovery-advice.js'
+import { calledIn, joiningAnew } from '../recovery-advice.js'
 import { askingThere } from './away.js'
-import type { Finding } from './finding.js'
-import { findingsIn } from './findings-fact.js'
-import { DIGITS_SHOWN, inOtherRings, stillInOtherRings } from './no-ring.js'
+import { createFinding, type Finding } from './finding.js'
+import { findingsIn, getMismatchedAddresses } from './findings-fact.js'
+import { inOtherRings, JOINS_AUTOMATICALLY, stillInOtherRings } from './no-ring.js'
 import type { RingView } from './ring-view.js'
 
 export function ringForeign(
@@ -30,7 +31,7 @@ export function ringForeign(
     ...stillInOtherRings({ members }, ring).map(({ hostId, clusterId }) => {
       const node = nameOf(hostId)
       const from = members.find((member) => member.hostId === hostId)?.address ?? node
-      return { hostId, node, who: node, id: clusterId, from }
+      return { hostId, node, isAddressOnly: false, id: clusterId, from }
     }),
     // Where an agent of this ring is heard now, the other one has ended.
     ...ring.foreigners
@@ -42,20 +43,21 @@ export function ringForeign(
         // What gossip has not met is known by its host id, or by its address alone.
         const hostId = held?.hostId ?? from
         const node = nameOf(hostId)
-        const who = at === undefined ? node : `the agent at the address of ${node} (${from})`
-        return { hostId, node, who, id, from }
+        return { hostId, node, isAddressOnly: at !== undefined, id, from }
       }),
   ]
   const alone = loneFounder(record)
-  return found.map(({ hostId, node, who, id, from }) => ({
-    code: 'ring.foreign',
-    node,
-    grave: true,
-    what:
-      (alone === undefined ? '' : `${ownRing(alone)}: `) +
-      `${who} belongs to the ring ${id.slice(0, DIGITS_SHOWN)}, and this is ${ring.clusterId.slice(0, DIGITS_SHOWN)}`,
-    ...advise(...apart(record, hostId, { node, from, self: nameOf(self) })),
-  }))
+  return found.map(({ hostId, node, isAddressOnly, id, from }) => {
+    const evidence = {
+      node,
+      ...(isAddressOnly && { address: from }),
+      otherClusterId: id,
+      clusterId: ring.clusterId,
+      ...(alone && { soleFounder: alone.name }),
+    }
+    const steps = apart(record, hostId, { node, from, self: nameOf(self) })
+    return createFinding('ring.foreign', evidence, steps)
+  })
 }
 
 /** The only member of a ring that never had another one: its host may have lost its data directory, and still have --new. */
@@ -69,19 +71,15 @@ export function loneFounder({ members, banned }: RingRecord): RecordMember | und
  */
 export function keyedApart(record: RingRecord, told: Finding<string>): Finding<string> {
   const alone = loneFounder(record)
-  const from = told.what.split(/[ ,]+/).find((word) => /:\d+$/.test(word))
-  if (told.code !== 'key.unknown' || alone === undefined || from === undefined) return told
-  const newcomer =
-    'If that does not list this host, and its agent is to join this ring, start it with the code of `murmur cluster code`'
-  return {
-    ...told,
-    what: `${ownRing(alone)}, and ${told.what.slice(told.what.indexOf(from))}`,
-    ...advise(...backToFormer(alone, from), newcomer),
-  }
-}
-
-function ownRing({ name }: RecordMember): string {
-  return `${name} founded a ring of its own (1 node)`
+  if (told.code !== 'key.unknown' || alone === undefined) return told
+  const addresses = getMismatchedAddresses(told)
+  const [from] = addresses
+  if (from === undefined) return told
+  const peers = addresses.map((address) => ({ address, problem: 'unspecified' as const }))
+  const newcomer = msg`If the output does not list this host and that agent is meant to join this
+    ring, restart that agent with the join token from ${command('cluster join-token')}`
+  const steps = [...backToFormer(alone, from), newcomer]
+  return { ...told, ...createFinding('key.unknown', { peers, soleFounder: alone.name }, steps) }
 }
 
 function listing(from: Address): AdvisedStep {
@@ -90,13 +88,12 @@ function listing(from: Address): AdvisedStep {
 
 /** Only the other ring knows whether this host belongs there: nothing is stopped before that is seen. */
 function backToFormer({ name }: RecordMember, from: Address): AdvisedStep[] {
-  const how =
-    'Then start it without --new, with its former data directory, and keep the present one until you have checked your ' +
-    'rows'
+  const restart = msg`Then start it with its original data directory and without ${setting('new')}.
+    Keep the current directory until you have verified your data`
   return [
     listing(from),
     { do: 'stop', node: name, when: 'listed there' },
-    { do: 'mend', how },
+    manualStep(restart),
     { do: 'join', seeds: [from], when: 'disk gone' },
   ]
 }
@@ -112,16 +109,15 @@ function apart(
   if (isGivenUp)
     return [
       ...joiningAnew(node),
-      { do: 'mend', how: 'Keep its old data directory until you have checked your rows' },
+      { do: 'mend', how: 'Keep its old data directory until you have verified your data' },
     ]
   if (held !== undefined) return askingThere(node)
-  const both: AdvisedStep = {
-    do: 'mend',
-    how: 'If both rings are wanted, give one of them another --cluster name',
-  }
+  const both = manualStep(
+    msg`To keep both rings, give one of them a different ${setting('cluster')} name`,
+  )
   const alone = loneFounder(record)
   if (alone !== undefined) return [...backToFormer(alone, from), both]
-  const how = `start ${self} with its own data directory: it has that of another cluster`
+  const how = `restart ${self} with its own data directory: it is using one from another cluster`
   return [listing(from), { do: 'mend', how, when: 'listed there' }, both]
 }
 
@@ -130,34 +126,35 @@ export function nodeOutside(view: GossipView, record: RingRecord, ring: RingView
   const members = new Set(record.members.flatMap(({ hostId }) => kept.get(hostId) ?? []))
   const tellsOutside = (member: MemberView): boolean =>
     findingsIn(member).some(({ code }) => code === 'node.outside')
-  const adviceFor = (member: MemberView): Advice => {
+  const stepsFor = (member: MemberView): readonly AdvisedStep[] => {
     const { hostId, liveness } = member
     const forget: AdvisedStep = { do: 'run', argv: ['murmur', 'forget', calledIn(view, member)] }
     const banned = bannedIn(record, hostId)
     if (banned !== undefined && liveness === 'down')
-      return advise({ ...forget, why: 'to end this finding' })
-    if (banned !== undefined) return advise(...joiningAnew(banned.name))
+      return [{ ...forget, why: 'to clear this finding' }]
+    if (banned !== undefined) return joiningAnew(banned.name)
     if (elsewhere.has(hostId))
-      return advise(
+      return [
         {
           do: 'wait',
-          for: 'it belongs to another ring, and cannot join this one: see ring.foreign',
+          for: 'it belongs to a different ring and cannot join this one. See ring.foreign',
         },
         ...(liveness === 'down' ? [{ ...forget, when: 'gone' as const }] : []),
-      )
-    // One that lost its disk runs as another node now.
+      ]
+    // A node that lost its disk now runs under another host ID.
     const isSucceeded = view.members.some(
       ({ liveness: other, address }) => other !== 'down' && address === member.address,
     )
     if (liveness === 'down' && isSucceeded)
-      return advise({ ...forget, why: `since another agent runs at ${member.address}` })
-    if (liveness === 'down') {
-      const start: AdvisedStep = { do: 'start', nodes: [member.name] }
-      return advise(start, { ...forget, when: 'gone' })
-    }
+      return [{ ...forget, why: `since another agent runs at ${member.address}` }]
+    if (liveness === 'down')
+      return [
+        { do: 'start', nodes: [member.name] },
+        { ...forget, when: 'gone' },
+      ]
     return members.has(kept.get(hostId) ?? '')
-      ? advise({ do: 'wait', for: 'it joins by itself; if it does not, its log says why' })
-      : advise('It keeps rows in another way than the members: start it again with their settings.')
+      ? [JOINS_AUTOMATICALLY]
+      : [manualStep('Restart it with the same kind of store as the members')]
   }
   return view.members
     .filter(({ gone, hostId }) => gone === null && memberOf(record, hostId) === undefined)
@@ -165,10 +162,15 @@ export function nodeOutside(view: GossipView, record: RingRecord, ring: RingView
     .map((member) => {
       const { hostId, liveness } = member
       const banned = bannedIn(record, hostId)
-      const node = banned?.name ?? member.name
-      const what = `${node} is ${liveness === 'down' ? 'down' : 'here'} and not in the ring`
-      const why = banned === undefined ? '' : `: ${whyBanned('it', banned)}`
-      const code = banned === undefined ? 'node.outside' : 'node.banned'
-      return { code, node, grave: false, what: `${what}${why}`, ...adviceFor(member) }
+      const isDown = liveness === 'down'
+      const steps = stepsFor(member)
+      if (banned === undefined)
+        return createFinding(
+          'node.outside',
+          { reason: 'not-joined', node: member.name, isDown },
+          steps,
+        )
+      const { name: node, as, epoch } = banned
+      return createFinding('node.banned', { node, hostId, as, epoch, isDown }, steps)
     })
 }

@@ -28,7 +28,7 @@ export function ringWaits(
   const others = late.filter(({ hostId }) => memberOf(record, hostId) !== undefined)
   const behind = others.filter(({ epoch }) => epoch <= record.epoch)
   const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
-  const frozen = `a majority of the voters: ring frozen at epoch ${record.epoch}`
+  const frozen = `a quorum of the ring voters at epoch ${record.epoch}`
   return [
     ...behind.map(({ hostId }) => wait(hostId, `epoch ${record.epoch}`)),
     ...(newest > record.epoch ? [wait(self, `epoch ${newest}`)] : []),

@@ -2,7 +2,6 @@
  * This node as a replica in a round of repair, which it or another node leads: it answers the questions of the leader, one by
  * one. The promise is on the disk before any row is read for a comparison.
  */
-import { advise } from '../../base/advice.js'
 import type { Millis } from '../../base/machine.js'
 import { holds, type Range } from '../../ring/range.js'
 import type { VersionedStore } from '../store/versioned-store.js'
@@ -17,7 +16,7 @@ import { MarkCounts } from './mark-counts.js'
 import { objectionToRound } from './permit.js'
 import type { Question, RepairAnswer } from './question.js'
 import { addTo, outlineOf, Sketcher, type Outline, type Sketch } from './sketch.js'
-import { TEST_DISK, type Finding } from '../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 import type { Pace } from '../pace.js'
 import type { Answering } from './repair-service.js'
 import type { WorkerClock } from '../../base/timers.js'
@@ -51,12 +50,7 @@ export interface RepairParts {
   readonly onEarlier: () => void
 }
 
-const LOST: Finding = {
-  code: 'rows.lost',
-  grave: false,
-  what: 'it had lost rows that all replicas had, and gets them again',
-  ...advise(TEST_DISK),
-}
+const LOST = createFinding('rows.lost', { detectedBy: 'repair' })
 
 export class RepairAnswers implements Answering {
   readonly marks = new MarkCounts()

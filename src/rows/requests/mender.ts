@@ -2,14 +2,13 @@
  * Mends rows that the disk of this node has damaged, with their values on the other replicas. A row that no
  * replica has stays unreadable until it is written again.
  */
-import { advise } from '../../base/advice.js'
 import { readUtf8 } from '../../base/utf8.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import type { Outcome } from './coordinator.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { clientKeyIn, keyspaceIn, readRow } from '../row.js'
 import { DamagedRow, type Entry } from '../storage.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 
 export interface MenderParts {
   readonly versions: Pick<VersionedStore, 'replace'>
@@ -117,16 +116,7 @@ export class Mender {
   private say(key: Uint8Array, how: string): void {
     const { damaged, mended, lost } = this.counts
     if (damaged <= TOLD_MAX) this.parts.warn(`The row ${nameOf(key)} was damaged on disk ${how}.`)
-    this.tell({
-      code: 'rows.damaged',
-      grave: mended < damaged,
-      what: `${damaged} rows on its disk were damaged: ${mended} are repaired, ${lost} lost`,
-      ...advise(
-        mended < damaged
-          ? 'Its log names them: bring the other replicas back, or write them again.'
-          : 'Test its disk and its memory, for either may have changed the rows.',
-      ),
-    })
+    this.tell(createFinding('rows.damaged', { corrupt: damaged, repaired: mended, lost }))
   }
 }
 

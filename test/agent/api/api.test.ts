@@ -102,6 +102,7 @@ const noRing: RingView = {
   pledged: '',
   founders: [],
   obstacle: null,
+  bootstrap: null,
   copies: [],
   drop: null,
   dropWaits: null,

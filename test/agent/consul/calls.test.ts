@@ -1,5 +1,6 @@
 /** What Patroni asks, as it asks it, and what Consul would answer. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { createFinding } from '../../../src/cluster/reports/finding.js'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
@@ -100,7 +101,11 @@ test('the leader of a database is taken by one session, and read with its index'
 test('a database that Patroni asks for in vain is named', async () => {
   store.silent = 'majority'
   await ask('GET', 'kv/service/shop/?recurse=1&consistent=1')
-  const outage = { code: 'locks.frozen', grave: true, what: '', next: '', steps: [] }
+  const outage = createFinding('locks.frozen', {
+    voters: 1,
+    unavailable: ['a'],
+    arePrevious: false,
+  })
   expect(doors[0]?.unwritable(outage)).toEqual([])
   const later = jest.spyOn(machineClock, 'now').mockReturnValue(machineClock.now() + 20_000)
   const found = doors.map((door) => door.unwritable(outage))

@@ -13,7 +13,7 @@ test('it names the largest key, and how Patroni makes it shorter', () => {
   const document = filled('service/shop/history', ROOM * 0.85)
   const finding = fullFinding(document, textOf(document).length, PLACE, false)
   expect(finding).toMatchObject({ code: 'databases.full', grave: false })
-  expect(finding?.what).toContain('80 % full; its largest key is service/shop/history')
+  expect(finding?.evidence).toEqual({ percent: 80, largestKey: 'service/shop/history' })
   expect(finding?.next).toContain('max_timelines_history=20 shop')
   expect(finding?.next).toContain(
     '`curl -X DELETE http://127.0.0.1:8500/v1/kv/service/shop/history`',

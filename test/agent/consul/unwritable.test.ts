@@ -2,9 +2,13 @@
 import { expect, test } from '@jest/globals'
 import { EMPTY, putKey, type Document } from '../../../src/agent/consul/document.js'
 import { unwritable } from '../../../src/agent/consul/unwritable.js'
-import { advise } from '../../../src/base/advice.js'
+import { createFinding } from '../../../src/cluster/reports/finding.js'
 
-const FROZEN = { code: 'locks.frozen', grave: true, what: '', ...advise('Start db2 again.') }
+const FROZEN = createFinding(
+  'locks.frozen',
+  { voters: 1, unavailable: ['db2'], arePrevious: false },
+  ['Start db2 again.'],
+)
 
 function store(keys: Readonly<Record<string, string>>, folder = 'service/shop/'): Document {
   return Object.entries({ initialize: '7', ...keys }).reduce(
@@ -25,7 +29,7 @@ test('without a store it is so once Patroni has given up, and the voters are wha
   expect(found(led({}), 20, FROZEN)).toMatchObject([
     {
       ...{ code: 'database.unwritable', database: 'shop', grave: true, next: FROZEN.next },
-      what: expect.stringMatching(/^shop takes no writes: /),
+      evidence: { reason: 'no-store' },
     },
   ])
 })

@@ -6,21 +6,17 @@ import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { known } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { OwnFindings } from '../../../src/agent/health/own-findings.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
 import {
   FINDINGS_FACT,
   findingsFactBytes,
   findingsTold,
+  getMismatchedAddresses,
 } from '../../../src/cluster/reports/findings-fact.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 
-const full: Finding = {
-  code: 'disk.failing',
-  grave: true,
-  what: 'its state could not be written (ENOSPC)',
-  ...advise('See to its disk.'),
-}
+const full = createFinding('disk.failing', { error: 'ENOSPC' })
 
 function told(value: Uint8Array | null, more: Partial<MemberView> = {}): Finding<string>[] {
   const facts = value === null ? [] : [{ key: FINDINGS_FACT, version: 1, value }]
@@ -41,7 +37,15 @@ test('a finding is told once, with the name of its node, and taken back when it 
     findings.tell({ ...full })
     jest.runAllTimers()
     expect(values).toHaveLength(1)
-    expect(told(values[0] ?? null)).toEqual([{ ...full, node: 'n3', what: `n3: ${full.what}` }])
+    expect(told(values[0] ?? null)).toMatchObject([
+      {
+        code: full.code,
+        impact: full.impact,
+        next: full.next,
+        node: 'n3',
+        what: `n3: ${full.what}`,
+      },
+    ])
     findings.over('disk.failing')
     findings.over('disk.failing')
     jest.runAllTimers()
@@ -120,6 +124,42 @@ test('steps are told as values once all agents of the ring read them, and as tex
     { next: found.next, steps: [{ do: 'mend' }] },
   ])
 })
+
+test('evidence, commands and settings are gossiped from feature level 5, and version 0.1.0 can skip them', () => {
+  const found = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
+  const encode = (features: number) => known(findingsFactBytes([found], features), 'bytes')
+  const [before, after] = [
+    encode(FEATURE_LEVELS.findingSteps),
+    encode(FEATURE_LEVELS.findingEvidence),
+  ]
+  expect(told(after)).toEqual([{ ...found, node: 'n3', what: `n3: ${found.what}` }])
+  expect(told(before)[0]?.evidence).toEqual({})
+  expect(after.slice(0, before.length)).toEqual(before)
+})
+
+test('findings too large for their evidence are gossiped without it', () => {
+  const failures = [{ address: 'a:1', error: 'e'.repeat(1000) }]
+  const steps: AdvisedStep[] = [{ do: 'stop', node: 'n'.repeat(700) }, { do: 'join' }]
+  const all = Array.from({ length: 12 }, () => createFinding('address.shut', { failures }, steps))
+  const read = told(known(findingsFactBytes(all, FEATURE_LEVELS.findingEvidence), 'bytes'))
+  expect(read.map(({ code, evidence }) => [code, evidence])).toEqual(
+    all.map(({ code }) => [code, {}]),
+  )
+})
+
+test.each([FEATURE_LEVELS.findingSteps, FEATURE_LEVELS.findingEvidence])(
+  'the addresses of peers with other keys are known at feature level %i',
+  (features) => {
+    const addresses = ['10.0.0.2:7946', '[fd00::3]:7946']
+    const peers = addresses.map((address) => ({
+      address,
+      problem: 'unknown-key' as const,
+      keyId: 2,
+    }))
+    const bytes = findingsFactBytes([createFinding('key.unknown', { peers })], features)
+    expect(told(bytes).flatMap(getMismatchedAddresses)).toEqual(addresses)
+  },
+)
 
 test.each([
   ['of a later release', [{ do: 'teleport', node: 'n2' }]],

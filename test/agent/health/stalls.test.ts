@@ -13,12 +13,12 @@ afterEach(() => {
 })
 
 test('three long stalls in five minutes are told, at most once a minute, and are over then', () => {
-  const said: string[] = []
+  const said: object[] = []
   const found = new Map<FindingCode, Finding>()
   const stalls = stallsTold(
     {
       tell: (finding) => {
-        said.push(finding.what)
+        said.push(finding.evidence)
         found.set(finding.code, finding)
       },
       over: (code) => found.delete(code),
@@ -32,7 +32,7 @@ test('three long stalls in five minutes are told, at most once a minute, and are
   for (const millis of [900, 1500, 300, 1600, 900]) stall(millis)
   expect(said).toEqual([])
   for (const millis of [1500, 2000, 2500]) stall(millis)
-  expect(said).toEqual(['it stood still 3 times in 5 minutes, for up to 1.6 s'])
+  expect(said).toEqual([{ pauses: 3, longestMs: 1600 }])
   jest.advanceTimersByTime(MINUTE)
   expect(said).toEqual([said[0], 'it stood still 5 times in 5 minutes, for up to 2.5 s'])
   expect([...found.keys()]).toEqual(['node.stalled'])

@@ -1,5 +1,6 @@
 /** Agents that are told little: the first of a cluster, those with its code, and copies of one program. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { createFinding } from '../../../src/cluster/reports/finding.js'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,7 +16,7 @@ import { keyLine, newKey, readKeyring } from '../../../src/agent/keys/keyring.js
 import { wayInOf } from '../../../src/agent/joining/way-in.js'
 import type { Agent } from '../../../src/agent/running.js'
 import { known } from '../../../src/base/assert.js'
-import { ringlessAdvice, ringlessText } from '../../../src/agent/health/ringless.js'
+import { ringlessAdvice } from '../../../src/agent/health/ringless.js'
 import { until } from '../../until.js'
 
 const [HOME, CWD] = [process.env['HOME'], process.cwd()]
@@ -364,35 +365,15 @@ test('MURMUR_API says whom to ask, and where to listen only where an agent can',
 test('who wants a lock without a ring is told once what is missing', () => {
   jest.useFakeTimers()
   const said: string[] = []
-  const view = () =>
-    ({ members: [], seeds: [{ address: 'b:1', state: 'trying', tries: 1 }] }) as const
+  const finding = createFinding('ring.none', { silentSeed: { address: 'b:1' } }, ['Start b.'])
   const ringless = ringlessAdvice({
-    hasRing: () => false,
-    view,
-    outside: () => undefined,
-    expect: 0,
-    say: (text) => said.push(text),
+    whyNoRing: () => finding,
+    say: (text) => said.push(String(text)),
   })
   for (let i = 0; i < 3; i++) {
     ringless.wanted()
     jest.advanceTimersByTime(10_000)
   }
   jest.useRealTimers()
-  expect(said).toEqual([
-    expect.stringMatching(/no ring yet.*: b:1 does not answer\. Start the agent at b:1/),
-  ])
-  expect(ringlessText(3, { members: [], seeds: [] })).toMatch(
-    /3 nodes are expected to found it, and 1 of them are here/,
-  )
-  expect(ringlessText(0, { members: [], seeds: [] })).toMatch(
-    /none was founded so far\. With the Helm chart .*, wait: .*`murmur cluster found` once/,
-  )
-  const seeds = [{ address: 'b:1', state: 'foreign', tries: 1 }] as const
-  expect(ringlessText(0, { members: [], seeds })).toMatch(
-    /: the seed b:1 belongs to another cluster\. Give this agent seeds of its own cluster/,
-  )
-  const outside = { what: 'n1 has a ring, and this agent cannot join it', next: 'Start n2 again.' }
-  expect(ringlessText(0, { members: [], seeds: [] }, outside)).toMatch(
-    /no ring yet.*: n1 has a ring, and this agent cannot join it\. Start n2 again\.$/,
-  )
+  expect(said).toEqual([expect.stringContaining(`${finding.what}. ${finding.next}`)])
 })

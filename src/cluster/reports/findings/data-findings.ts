@@ -1,0 +1,202 @@
+/** Findings about replicas, repair and disks. */
+import { listed } from '../../../base/listed.js'
+import { command, msg, remoteCommand } from '../../../base/message.js'
+import {
+  counted,
+  defineFinding,
+  formatDuration,
+  withVerb,
+  withoutFullStop,
+  type AboutNode,
+} from './definition.js'
+
+const TEST_DISK = 'Test the disk, including whether it keeps writes that it has reported as synced'
+
+/** How many ranges lack replicas. */
+export interface RangeCounts {
+  readonly total: number
+  /** Ranges with at least one replica that is down or rejects writes, including unavailable ones. */
+  readonly underReplicated: number
+  /** Ranges without a quorum of replicas. */
+  readonly unavailable: number
+}
+
+interface KeyspaceAvailability extends RangeCounts {
+  readonly keyspace: string
+  /** The most ranges that the failure of one more node would make unavailable. */
+  readonly atRisk: number
+  readonly down: readonly string[]
+  readonly rejectingWrites: readonly string[]
+}
+
+const STORAGE_MODES: Readonly<Record<string, string>> = {
+  kv: 'the built-in store',
+  own: 'an external store',
+  '': 'no store',
+}
+
+export const DATA_FINDINGS = {
+  'ranges.degraded': defineFinding<KeyspaceAvailability>({
+    summary: 'some ranges are under-replicated but still have a quorum',
+    critical: false,
+    cause: ({ keyspace, underReplicated, total }) =>
+      `Keyspace ${keyspace}: ${underReplicated} of ${total} ranges are under-replicated`,
+    impact: ({ keyspace, atRisk, total }) =>
+      atRisk === 0
+        ? `Reads and writes at QUORUM still work in keyspace ${keyspace}, even if another node fails.`
+        : `Reads and writes at QUORUM still work in keyspace ${keyspace}. Another failure could stop ${atRisk} of ${total} ranges.`,
+  }),
+
+  'ranges.unavailable': defineFinding<KeyspaceAvailability>({
+    summary: 'some ranges have no quorum of replicas',
+    critical: true,
+    cause: ({ keyspace, unavailable, total, down, rejectingWrites }) => {
+      const reasons = [
+        ...(down.length === 0 ? [] : [`${withVerb(down)} down`]),
+        ...(rejectingWrites.length === 0 ? [] : [`${withVerb(rejectingWrites)} rejecting writes`]),
+      ]
+      return `Keyspace ${keyspace}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
+    },
+    impact: ({ keyspace, unavailable, total }) =>
+      `Reads and writes at QUORUM fail for ${unavailable} of ${total} ranges in keyspace ${keyspace}.`,
+  }),
+
+  'keyspace.few-nodes': defineFinding<{
+    readonly keyspace: string
+    /** '' for SimpleStrategy. */
+    readonly dc: string
+    readonly replicationFactor: number
+    readonly nodes: number
+  }>({
+    summary: 'the replication factor of a keyspace exceeds the number of nodes',
+    critical: false,
+    cause: ({ keyspace, dc, replicationFactor, nodes }) =>
+      `Keyspace ${keyspace} has replication factor ${replicationFactor}${dc && ` in ${dc}`}, but ` +
+      `${dc === '' ? 'the ring' : 'that datacenter'} has ${counted(nodes, 'node')}`,
+    impact: 'Rows have fewer replicas than configured.',
+    steps: ({ dc }) => [
+      msg`Add nodes${dc && ` in ${dc}`}, or lower the replication factor with
+        ${command('keyspace alter')}`,
+    ],
+  }),
+
+  'replica.behind': defineFinding<
+    AboutNode & {
+      /** Time since the first missed write. */
+      readonly sinceMs: number
+      /** Total downtime since then; 0 if it rejected a write during a ring change instead. */
+      readonly downMs: number
+    }
+  >({
+    summary: 'a replica has missed writes',
+    critical: false,
+    cause: ({ node, sinceMs, downMs }) =>
+      downMs > 0
+        ? `${node} missed writes while it was down for ${formatDuration(downMs)}, starting ${formatDuration(sinceMs)} ago`
+        : `${node} missed a write during a ring change ${formatDuration(sinceMs)} ago`,
+    impact: 'Reads at QUORUM are correct. Reads at ONE may be stale.',
+  }),
+
+  'copies.unproved': defineFinding<{
+    readonly keyspace: string
+    readonly hours: number
+    readonly waitingFor: readonly string[]
+  }>({
+    summary: 'no full repair of a keyspace has completed for a day',
+    critical: false,
+    cause: ({ keyspace, hours, waitingFor }) =>
+      `Keyspace ${keyspace}: no full repair has completed in ${hours} h` +
+      (waitingFor.length === 0 ? '' : `; repair is waiting for ${listed(waitingFor)}`),
+    impact: 'Tombstones cannot be purged and keep using disk space.',
+  }),
+
+  'rows.refused': defineFinding<{ readonly error: string }>({
+    summary: 'a node rejects writes because its disk is full or its store fails',
+    critical: true,
+    cause: ({ error }) => `Rejecting writes: ${withoutFullStop(error)}`,
+    impact: 'Writes succeed only if enough other replicas accept them.',
+  }),
+
+  'rows.engine': defineFinding({
+    summary: 'a storage engine violates its contract',
+    critical: false,
+    cause: () => 'The storage engine reads or deletes only the first rows of a key range',
+    impact: 'No rows are lost: the agent repeats the call for the remaining rows.',
+    steps: () => [msg`Fix the engine. ${remoteCommand('contract')} shows which rule it violates`],
+  }),
+
+  'rows.damaged': defineFinding<{
+    readonly corrupt: number
+    readonly repaired: number
+    readonly lost: number
+  }>({
+    summary: 'a node found corrupt rows on its disk',
+    critical: ({ corrupt, repaired }) => repaired < corrupt,
+    cause: ({ corrupt, repaired, lost }) =>
+      `Found ${counted(corrupt, 'corrupt row')} on disk: ${repaired} repaired, ${lost} lost`,
+    impact: 'Corrupt rows are never served. Until they are repaired, they can block streaming.',
+    steps: ({ corrupt, repaired }) => [
+      repaired < corrupt
+        ? 'Start the other replicas, or write the rows again. The log of the node lists them'
+        : 'Test the disk and the memory of the host: either may have corrupted the rows',
+    ],
+  }),
+
+  'rows.lost': defineFinding<{ readonly detectedBy: 'repair' | 'log' | 'engine' }>({
+    summary: 'a replica has lost rows',
+    critical: false,
+    cause: ({ detectedBy }) =>
+      ({
+        repair: 'Repair found that rows which all replicas had stored are missing here',
+        log: 'The write-ahead log contained zeros in place of acknowledged writes',
+        engine: 'The storage engine was empty for a while, and its data may now be stale',
+      })[detectedBy],
+    impact: 'Repair restores the rows from other replicas. A row without another replica is lost.',
+    steps: ({ detectedBy }) => [
+      detectedBy === 'engine'
+        ? 'Find out why the engine was empty. It must keep its rows across restarts'
+        : TEST_DISK,
+    ],
+  }),
+
+  'rows.old-disk': defineFinding({
+    summary: 'a replica restarted with a stale disk',
+    critical: true,
+    cause: () => 'The disk is stale: acknowledged writes are missing',
+    impact: 'Repair restores the rows, but the node has to be replaced.',
+  }),
+
+  'data.mixed': defineFinding<{
+    /** `store` is 'kv', 'own' or ''. */
+    readonly members: readonly { readonly name: string; readonly store: string }[]
+  }>({
+    summary: 'the members do not all use the same kind of store',
+    critical: true,
+    cause: ({ members }) => {
+      const groups = [...new Set(members.map(({ store }) => store))].map((store) => {
+        const names = members.filter((each) => each.store === store).map(({ name }) => name)
+        return `${withVerb(names, 'uses', 'use')} ${STORAGE_MODES[store] ?? store}`
+      })
+      return `The members use different kinds of store: ${groups.join('; ')}`
+    },
+    impact: 'Members without the store serve no requests and block range movements.',
+  }),
+
+  'disk.failing': defineFinding<{ readonly error: string }>({
+    summary: 'a node cannot write its state to disk',
+    critical: true,
+    cause: ({ error }) => `Cannot write to the data directory (${error})`,
+    impact: 'The node does not vote until its disk works again.',
+    steps: () => [
+      'Check the free space and permissions of its disk. The agent then resumes automatically',
+    ],
+  }),
+
+  'state.lost': defineFinding({
+    summary: 'the disk of a node has lost writes to its state database',
+    critical: false,
+    cause: () => 'The state database contained zeros in place of writes, which may have been votes',
+    impact: 'Unless it is the only member, the node no longer votes and has to be replaced.',
+    steps: () => [TEST_DISK],
+  }),
+}

@@ -1,0 +1,72 @@
+/** Findings about locks, and about Patroni, whose keys the lock voters store. */
+import { listed } from '../../../base/listed.js'
+import { defineFinding } from './definition.js'
+
+/** `12:00:00`, in UTC. @param time epoch milliseconds */
+function formatTimeOfDay(time: number): string {
+  const second = Math.floor(time / 1000) % 86_400
+  const parts = [3600, 60, 1].map((unit) => Math.floor(second / unit) % 60)
+  return parts.map((part) => String(part).padStart(2, '0')).join(':')
+}
+
+const UNWRITABLE_REASONS = {
+  'no-store': "its primary has stepped down because Patroni's store does not respond",
+  'no-members': 'no Patroni instance is running',
+  'no-primary': 'it has no primary',
+}
+
+export const LOCK_FINDINGS = {
+  'locks.frozen': defineFinding<{
+    readonly voters: number
+    /** The voters that are down or have stopped voting. */
+    readonly unavailable: readonly string[]
+    /** Whether these are the previous voters, from whom the new ones still need the lock state. */
+    readonly arePrevious: boolean
+  }>({
+    summary: 'no lock can be granted because the lock voters have no quorum',
+    critical: true,
+    cause: ({ voters, unavailable, arePrevious }) =>
+      `${unavailable.length} of ${voters} ${arePrevious ? 'previous ' : ''}lock voters ` +
+      `${unavailable.length === 1 ? 'is' : 'are'} down or not voting (${listed(unavailable)})` +
+      (arePrevious ? ', so the new voters cannot fetch the lock state' : ''),
+    impact: 'No lock can be granted. Current holders lose their locks when their leases expire.',
+  }),
+
+  /** Both times are epoch milliseconds. */
+  'locks.resting': defineFinding<{ readonly resetAt: number; readonly until: number }>({
+    summary: 'the lock voters are waiting for earlier leases to expire',
+    critical: false,
+    cause: ({ resetAt, until }) =>
+      `Lock state was reset at ${formatTimeOfDay(resetAt)} UTC, and earlier leases may be valid until ${formatTimeOfDay(until)}`,
+    impact: 'No locks are granted for about a minute.',
+    steps: ({ until }) => [
+      { do: 'wait', for: `locks are granted again from ${formatTimeOfDay(until)} UTC` },
+    ],
+  }),
+
+  'locks.old-disk': defineFinding({
+    summary: 'a lock voter has stopped voting because its disk is stale',
+    critical: true,
+    cause: () => 'Not voting on locks because the disk is stale',
+    impact: 'Locks tolerate one failure fewer.',
+  }),
+
+  'database.unwritable': defineFinding<{
+    readonly database: string
+    readonly reason: keyof typeof UNWRITABLE_REASONS
+  }>({
+    summary: 'a Patroni database accepts no writes',
+    // A database without any running member may have been shut down on purpose.
+    critical: ({ reason }) => reason !== 'no-members',
+    cause: ({ database, reason }) => `${database} accepts no writes: ${UNWRITABLE_REASONS[reason]}`,
+    impact: ({ database }) => `Writes to database ${database} fail.`,
+  }),
+
+  'databases.full': defineFinding<{ readonly percent: number; readonly largestKey: string }>({
+    summary: "Patroni's store is nearly full",
+    critical: ({ percent }) => percent >= 100,
+    cause: ({ percent, largestKey }) =>
+      `Patroni's store is ${percent}% full; its largest key is ${largestKey}`,
+    impact: 'Once the store is full, only lease renewals and leader changes are sure to succeed.',
+  }),
+}

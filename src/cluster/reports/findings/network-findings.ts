@@ -1,0 +1,177 @@
+/** Findings about connectivity between agents. */
+import { splitAddress } from '../../../base/address.js'
+import type { Address } from '../../../base/machine.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
+import { defineFinding, type AboutNode } from './definition.js'
+
+function portOf(address: Address): number {
+  return splitAddress(address)?.port ?? 0
+}
+
+interface Suspicions extends AboutNode {
+  readonly address: Address
+  /** Refuted suspicions in the last five minutes. */
+  readonly suspicions: number
+}
+
+function describeSuspicions({ node, suspicions }: Suspicions): string {
+  return `${node} was suspected ${suspicions} times in 5 minutes and refuted it each time`
+}
+
+/** A seed that this agent cannot gossip with. */
+type UnreachableSeed = { readonly seed: Address } & (
+  | { readonly reason: 'no-udp-reply' }
+  | { readonly reason: 'ipv6-seed'; readonly bind: Address }
+  | { readonly reason: 'keyring-only-here' | 'keyring-only-there'; readonly isMember: boolean }
+)
+
+function describeUnreachableSeed({ seed, reason }: UnreachableSeed): string {
+  switch (reason) {
+    case 'no-udp-reply':
+      return `Seed ${seed} accepts TCP connections but does not respond over UDP`
+    case 'ipv6-seed':
+      return `Seed ${seed} has an IPv6 address, but this agent listens only on IPv4`
+    case 'keyring-only-here':
+      return `This agent has a keyring, but the agent at ${seed} has none`
+    case 'keyring-only-there':
+      return `This agent has no keyring, but the agent at ${seed} has one`
+  }
+}
+
+/** For two members of which only one has a keyring. Neither can tell which of them is right. */
+export const COMPARE_KEYRINGS = [
+  msg`Run ${remoteCommand('status')} on both hosts. Do not change the agent that reaches the rest of
+    the cluster`,
+  'Give the other agent the same keyring file, or no keyring if the cluster has none',
+]
+
+function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
+  if (evidence.reason === 'no-udp-reply')
+    return [
+      'Check that the agent of the seed is running and not paused',
+      `Open UDP port ${portOf(evidence.seed)} between the two hosts, in both directions`,
+    ]
+  if (evidence.reason === 'ipv6-seed')
+    return [
+      msg`Restart the agent with ${setting('bind', `[::]:${portOf(evidence.bind)}`)}, which covers
+        IPv4 and IPv6, or use an IPv4 address of the seed`,
+    ]
+  if (evidence.isMember) return COMPARE_KEYRINGS
+  return evidence.reason === 'keyring-only-here'
+    ? [
+        msg`Restart this agent without ${setting('keyring')} and ${setting('join')}. If its data
+          directory contains a keyring, use another ${setting('dataDir')}`,
+      ]
+    : [
+        'Copy the keyring file from that host',
+        msg`Restart this agent with ${setting('keyring', 'FILE')}`,
+      ]
+}
+
+export const NETWORK_FINDINGS = {
+  'bind.loopback': defineFinding<{ readonly bind: Address; readonly seed: Address }>({
+    summary: 'an agent listens on loopback, but its seeds are on other hosts',
+    critical: true,
+    cause: ({ bind, seed }) =>
+      `Listening on loopback (${bind}), but seed ${seed} is on another host`,
+    impact: 'The agent cannot join the cluster.',
+    steps: ({ bind, seed }) => {
+      const wildcard = splitAddress(seed)?.host.includes(':') === true ? '[::]' : '0.0.0.0'
+      return [
+        msg`Restart the agent with ${setting('bind', `${wildcard}:${portOf(bind)}`)}. Unless the
+          cluster uses a keyring, anyone who can reach that port can act as a member`,
+      ]
+    },
+  }),
+
+  'udp.blocked': defineFinding<UnreachableSeed>({
+    summary: 'a seed accepts TCP connections but does not respond over UDP',
+    critical: true,
+    cause: describeUnreachableSeed,
+    impact: 'The agent cannot gossip with this seed.',
+    steps: fixUnreachableSeed,
+  }),
+
+  'seed.foreign': defineFinding<{
+    readonly seed: Address
+    /** The cluster name of this agent, if the reporter knows it. */
+    readonly cluster?: string
+    /** Whether this agent has no ring yet, so that it could still join the seed's cluster. */
+    readonly canSwitch: boolean
+  }>({
+    summary: 'a seed belongs to a different cluster',
+    critical: true,
+    cause: ({ seed, cluster }) =>
+      `Seed ${seed} belongs to a different cluster${cluster === undefined ? '' : ` than ${cluster}`}`,
+    impact: 'The agent cannot join through this seed. The two clusters stay separate.',
+    steps: ({ canSwitch }) => [
+      'Give this agent seeds from its own cluster',
+      canSwitch
+        ? msg`To join the seed's cluster instead, restart with its ${setting('cluster')} and an
+            empty ${setting('dataDir')}`
+        : '',
+    ],
+  }),
+
+  'member.unreached': defineFinding<Suspicions & { readonly connection: 'refused' | 'silent' }>({
+    summary: 'a member is suspected repeatedly because messages do not reach it',
+    critical: false,
+    cause: (evidence) =>
+      `${describeSuspicions(evidence)}; connections to its advertised address ${evidence.address} ` +
+      (evidence.connection === 'refused' ? 'are refused' : 'time out'),
+    impact: 'Requests to the node may fail, and it may be marked down.',
+    steps: ({ address }) => [
+      `Open port ${portOf(address)} on its host for UDP and TCP`,
+      msg`If it is behind NAT, restart it with ${setting('advertise', 'HOST:PORT')}, using an
+        address that the other nodes can reach`,
+    ],
+  }),
+
+  'member.suspected': defineFinding<Suspicions & { readonly hasAnsweredUdp: boolean }>({
+    summary: 'a member is suspected repeatedly and refutes each suspicion',
+    critical: false,
+    cause: (evidence) => `${describeSuspicions(evidence)}: it responds late`,
+    impact: 'Requests to the node may be slow, and it may be marked down.',
+    steps: ({ address, hasAnsweredUdp }) => [
+      'Check the load of its host',
+      'Check the network for packet loss',
+      hasAnsweredUdp ? '' : `Check that UDP port ${portOf(address)} is open`,
+    ],
+  }),
+
+  'address.family': defineFinding<{
+    /** The address of this agent. */
+    readonly address: Address
+    /** One of the members that it cannot reach, and how many others there are. */
+    readonly member: { readonly name: string; readonly address: Address }
+    readonly others: number
+  }>({
+    summary: 'an IPv4-only agent cannot reach a member that advertises an IPv6 address',
+    critical: true,
+    cause: ({ address, member, others }) =>
+      `This agent uses only IPv4 (${address}) and cannot send to ${member.name}, which ` +
+      `advertises the IPv6 address ${member.address}` +
+      (others === 0 ? '' : `, or to ${others} more of the members`),
+    impact: 'Requests from this agent to those members fail.',
+    steps: ({ address, member }) => [
+      msg`Restart ${member.name} with ${setting('advertise')} set to its IPv4 address`,
+      msg`Alternatively, if this host has IPv6 connectivity, restart this agent with
+        ${setting('bind', `[::]:${portOf(address)}`)}`,
+    ],
+  }),
+
+  'address.shut': defineFinding<{
+    readonly failures: readonly { readonly address: string; readonly error: string }[]
+  }>({
+    summary: 'a node has stopped listening on one of its addresses',
+    critical: true,
+    cause: ({ failures }) =>
+      `No longer listening on ${failures.map(({ address, error }) => `${address} (${error})`).join(', ')}`,
+    impact: 'The agent cannot be reached at that address.',
+    steps: () => [
+      'Stop the process that uses the address, or recreate the directory of the socket. The agent retries every 5 s',
+      msg`If that does not help, restart the agent once ${remoteCommand('drain --check NODE')} on
+        another host reports that it is safe to stop`,
+    ],
+  }),
+}

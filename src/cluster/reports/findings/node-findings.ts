@@ -1,0 +1,213 @@
+/** Findings about single nodes: liveness, membership, clocks, settings and services. */
+import { listed } from '../../../base/listed.js'
+import { command, msg, remoteCommand, setting } from '../../../base/message.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { Banned } from '../../record/record.js'
+import { whyBanned } from '../../recovery-advice.js'
+import { defineFinding, formatDuration, shortId, withVerb, type AboutNode } from './definition.js'
+
+const HOUR_MS = 3_600_000
+
+/** Why an agent is not a member of the ring. */
+type NonMember =
+  /** Seen by a member. The other reasons are reported by the agent itself. */
+  | (AboutNode & { readonly reason: 'not-joined'; readonly isDown: boolean })
+  | { readonly reason: 'joining'; readonly members: readonly string[] }
+  | { readonly reason: 'rejected'; readonly detail: string }
+  | { readonly reason: 'ring-superseded'; readonly clusterId: string }
+  | { readonly reason: 'empty-data-directory'; readonly member: string }
+
+function describeNonMember(evidence: NonMember): string {
+  switch (evidence.reason) {
+    case 'not-joined':
+      return `${evidence.node} is ${evidence.isDown ? 'down' : 'running'} and has not joined the ring`
+    case 'joining':
+      return `${withVerb(evidence.members, 'has', 'have')} a ring, which this agent has not joined yet`
+    case 'rejected':
+      return `Cannot join the ring: ${evidence.detail}`
+    case 'ring-superseded':
+      return `Ring ${shortId(evidence.clusterId)} has replaced the ring that this agent was joining`
+    case 'empty-data-directory':
+      return `The data directory is empty, but the agent at ${evidence.member} knows this host as a member of its cluster`
+  }
+}
+
+/** A setting whose value at startup differs from the one in the ring record. */
+export interface SettingMismatch {
+  readonly setting: 'dc' | 'rack' | 'tokens'
+  readonly configured: string | number
+  readonly inRing: string | number
+}
+
+export const NODE_FINDINGS = {
+  'node.down': defineFinding<
+    AboutNode & { readonly hostId: HostId; readonly isNameShared: boolean }
+  >({
+    summary: 'a member is down',
+    critical: false,
+    // Version 0.1.0 of the CLI takes the name from the text before " is down".
+    cause: ({ node, hostId, isNameShared }) =>
+      `${node}${isNameShared ? ` (${hostId})` : ''} is down`,
+    impact: 'A node that is down serves no requests and does not vote.',
+  }),
+
+  'node.expiring': defineFinding<AboutNode & { readonly secondsLeft: number }>({
+    summary: 'autoReplace will soon remove a member that is down',
+    critical: false,
+    cause: ({ node, secondsLeft }) => `autoReplace will remove ${node} in ${secondsLeft} s`,
+    impact: 'A removed node cannot rejoin with its data.',
+    steps: ({ node }) => [
+      { do: 'start', nodes: [node] },
+      { do: 'run', argv: ['murmur', 'config', 'set', 'autoReplace', 'false'], when: 'late' },
+    ],
+  }),
+
+  'node.behind': defineFinding<AboutNode & { readonly epoch: number; readonly ringEpoch: number }>({
+    summary: 'a node has an outdated ring record',
+    critical: false,
+    cause: ({ node, epoch, ringEpoch }) =>
+      `${node} is at epoch ${epoch}; the ring is at ${ringEpoch}`,
+    impact: 'Ring changes may wait for this node.',
+    steps: () => [
+      'Wait a minute: the node normally catches up within seconds',
+      msg`If it does not, run ${remoteCommand('doctor')} on its host. Its disk may hang, or its
+        version may be too old`,
+    ],
+  }),
+
+  'store.behind': defineFinding<
+    AboutNode & { readonly servingEpoch: number; readonly epoch: number }
+  >({
+    summary: 'an external store serves an older epoch than its agent',
+    critical: false,
+    cause: ({ node, servingEpoch, epoch }) =>
+      `The store of ${node} serves epoch ${servingEpoch}; its agent is at epoch ${epoch}`,
+    impact: 'Range movements may wait for this store.',
+    steps: () => ['If the store does not catch up, check its log and restart it'],
+  }),
+
+  'node.outside': defineFinding<NonMember>({
+    summary: 'a node is not a member of the ring',
+    critical: false,
+    cause: describeNonMember,
+    impact: 'The node owns no ranges.',
+  }),
+
+  'node.banned': defineFinding<AboutNode & Omit<Banned, 'name'> & { readonly isDown: boolean }>({
+    summary: 'a decommissioned or removed node is still running or still listed',
+    critical: false,
+    cause: (evidence) =>
+      `${evidence.node} is ${evidence.isDown ? 'still listed' : 'still running'}: ${whyBanned('it', evidence)}`,
+    impact: 'The node owns no ranges and cannot rejoin with its data directory.',
+  }),
+
+  'node.stalled': defineFinding<{ readonly pauses: number; readonly longestMs: number }>({
+    summary: 'the process of a node pauses repeatedly',
+    critical: false,
+    cause: ({ pauses, longestMs }) =>
+      `The process paused ${pauses} times in 5 minutes, for up to ${(longestMs / 1000).toFixed(1)} s`,
+    impact: 'Requests to the node are delayed, and other nodes may mark it down.',
+    steps: () => [
+      'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
+    ],
+  }),
+
+  'name.shared': defineFinding<AboutNode & { readonly hostIds: readonly HostId[] }>({
+    summary: 'several members have the same name',
+    critical: false,
+    cause: ({ node, hostIds }) =>
+      `${hostIds.length} members are named ${node}: ${hostIds.join(', ')}`,
+    impact: 'Commands cannot select these nodes by name.',
+    steps: () => [
+      'Use host IDs in commands',
+      msg`Give each node a unique ${setting('name')} at its next restart`,
+    ],
+  }),
+
+  'settings.differ': defineFinding<
+    AboutNode & {
+      readonly mismatches: readonly SettingMismatch[]
+      /** The node whose data directory it runs with. */
+      readonly swappedWith?: string
+    }
+  >({
+    summary: 'the datacenter, rack or token count of a member differs from the ring record',
+    critical: false,
+    cause: ({ node, mismatches, swappedWith }) => {
+      const format = (side: 'configured' | 'inRing'): string =>
+        mismatches.map((each) => setting(each.setting, each[side]).text).join(' ')
+      const swap = swappedWith === undefined ? '' : `: it has the data directory of ${swappedWith}`
+      return `${node} was started with ${format('configured')}, but joined with ${format('inRing')}${swap}`
+    },
+    impact: 'The new values are ignored: replicas are placed by the values in the ring record.',
+  }),
+
+  'clock.differs': defineFinding<
+    AboutNode & {
+      readonly aheadMs: number
+      /** Whether only two clocks were compared, so that either may be the wrong one. */
+      readonly isPair: boolean
+    }
+  >({
+    summary: 'the clock of a node differs from most others by more than a minute',
+    critical: ({ aheadMs }) => Math.abs(aheadMs) > HOUR_MS,
+    cause: ({ node, aheadMs, isPair }) =>
+      `The clock of ${node} is ${formatDuration(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} ` +
+      (isPair ? "this agent's clock" : 'the others'),
+    impact: 'Agents compensate with the median of their clocks, which needs a correct majority.',
+    steps: ({ isPair }) => [
+      ...(isPair ? ['Check the clocks of both hosts: either may be wrong'] : []),
+      'Correct the clock and check NTP. No restart is needed',
+    ],
+  }),
+
+  'clock.refused': defineFinding<AboutNode & { readonly aheadMs: number }>({
+    summary: 'a node is ignored because it started with a clock more than a year ahead',
+    critical: true,
+    cause: ({ node, aheadMs }) => `${node} started with a clock ${formatDuration(aheadMs)} ahead`,
+    impact: 'The other nodes ignore this node.',
+    steps: () => [
+      'If the node runs an older version than the others, upgrade it',
+      'Correct its clock. It then rejoins automatically',
+    ],
+  }),
+
+  'program.too-old': defineFinding<{
+    readonly requiredLevel: number
+    readonly supportedLevel: number
+    readonly ringEpoch: number
+    /** The last epoch that this agent could read; null if it never joined. */
+    readonly epoch: number | null
+  }>({
+    summary: 'the agent does not support the feature level of the ring',
+    critical: true,
+    cause: ({ requiredLevel, supportedLevel, ringEpoch }) =>
+      `The ring uses feature level ${requiredLevel} (epoch ${ringEpoch}), but this agent supports only level ${supportedLevel}`,
+    impact: ({ epoch }) =>
+      epoch === null
+        ? 'This agent cannot join.'
+        : `This agent stays at epoch ${epoch} and rejects requests about the ring.`,
+    steps: () => ['Upgrade this agent to the version that the other nodes run'],
+  }),
+
+  'service.failing': defineFinding<{
+    readonly instances: readonly string[]
+    /** The services that have no healthy instance on any node. */
+    readonly unavailable: readonly string[]
+    /** The output of the first failing check. */
+    readonly output: string
+  }>({
+    summary: 'a service instance fails its health check',
+    critical: ({ unavailable }) => unavailable.length > 0,
+    cause: ({ instances, unavailable, output }) => {
+      const outage =
+        unavailable.length === 0 ? '' : `, and no instance of ${listed(unavailable, 'or')} is up`
+      return `${withVerb(instances)} failing${outage}: ${output}`
+    },
+    impact: 'Service discovery does not return failing instances.',
+    steps: () => [
+      msg`Read the check output in ${command('services')} and the log of the service`,
+      'Restart the service, or correct its check',
+    ],
+  }),
+}

@@ -1,0 +1,255 @@
+/** Findings about the ring record: bootstrap, quorum of the voters, and pending changes. */
+import { listed } from '../../../base/listed.js'
+import type { Address } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { SeedView } from '../../../gossip/view.js'
+import type { CopyCause } from '../../changes/copy-fact.js'
+import {
+  counted,
+  defineFinding,
+  formatDuration,
+  shortId,
+  withVerb,
+  type AboutNode,
+} from './definition.js'
+
+const NO_RING = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
+
+/** A seed that has not answered with the gossip of a cluster. */
+export type SilentSeed = Pick<SeedView, 'address' | 'leadsTo'>
+
+/** The predicate for a sentence whose subject is the seed. */
+export function describeSilentSeed({ leadsTo }: SilentSeed): string {
+  if (leadsTo === 'self') return 'resolves to this agent itself'
+  return leadsTo === 'refused' ? 'responds, but this agent rejects it' : 'does not respond'
+}
+
+/** How far the agents are with the automatic bootstrap that `expect` asks for. */
+export interface BootstrapProgress {
+  readonly expected: number
+  /** Running agents that have no ring and the same `expect`, including this one. */
+  readonly present: number
+}
+
+interface VoterCount {
+  readonly voters: number
+  readonly available: number
+  readonly needed: number
+}
+
+function describeVoters({ voters, available, needed }: VoterCount): string {
+  return `${available} of ${voters} ring voters ${available === 1 ? 'is' : 'are'} available, ${needed} needed`
+}
+
+type LostQuorum =
+  /** Reported by a member. `down` has the addresses at which it looks for the missing voters. */
+  | (VoterCount & {
+      readonly epoch: number
+      readonly down: readonly { readonly node: string; readonly address: Address }[]
+    })
+  /** Reported by an agent that wants to join. */
+  | { readonly members: readonly string[]; readonly confirmed: number; readonly needed: number }
+
+function describeLostQuorum(evidence: LostQuorum): string {
+  if ('members' in evidence)
+    return (
+      `${withVerb(evidence.members, 'has', 'have')} a ring, but this agent cannot join it: ` +
+      `${counted(evidence.confirmed, 'voter')} responded, ${evidence.needed} needed`
+    )
+  const down = evidence.down.map(({ node, address }) => `${node} at ${address}`)
+  const missing = down.length === 0 ? '' : `; no response from ${listed(down)}`
+  return `The ring has no quorum at epoch ${evidence.epoch}: ${describeVoters(evidence)}${missing}`
+}
+
+interface BlockedChange {
+  readonly id: string
+  /** What the change does; '' if that is not known. */
+  readonly change: string
+  /** The planner's explanation. */
+  readonly reason: string
+  readonly waitingFor: readonly HostId[]
+}
+
+function describeBlocked(noun: string, { id, change, reason }: BlockedChange): string {
+  return `${noun} ${id}${change && ` (${change})`}: ${reason}`
+}
+
+const STREAMING_FIXES: Readonly<Record<CopyCause, string>> = {
+  '': 'No action is needed: streaming resumes automatically',
+  full: 'Free disk space on that node. Streaming then resumes',
+  damaged: 'Check the disk of that node. Streaming then resumes',
+  row: 'Start the other replicas of that row, or write the row again. Streaming then resumes',
+}
+
+export const RING_FINDINGS = {
+  'ring.none': defineFinding<{
+    readonly bootstrap?: BootstrapProgress
+    readonly silentSeed?: SilentSeed
+  }>({
+    summary: 'the ring has not been bootstrapped',
+    critical: false,
+    cause: ({ bootstrap, silentSeed }) => {
+      const reasons = [
+        bootstrap &&
+          `${bootstrap.present} of the ${bootstrap.expected} expected nodes ${bootstrap.present === 1 ? 'is' : 'are'} running`,
+        silentSeed && `seed ${silentSeed.address} ${describeSilentSeed(silentSeed)}`,
+      ].filter((reason) => reason !== undefined)
+      return `There is no ring yet${reasons.length === 0 ? '' : `: ${reasons.join(', and ')}`}`
+    },
+    impact: NO_RING,
+  }),
+
+  'ring.several': defineFinding<{
+    readonly cluster: string
+    readonly clusterIds: readonly string[]
+  }>({
+    summary: 'a joining agent reaches two rings with the same name',
+    critical: true,
+    cause: ({ cluster, clusterIds }) =>
+      `${clusterIds.length} rings are named ${cluster}: ${clusterIds.map(shortId).join(', ')}`,
+    impact: 'This agent joins none of them.',
+    steps: () => ['Give this agent seeds from only one of the rings'],
+  }),
+
+  'ring.founding': defineFinding<{
+    readonly clusterId: string
+    readonly down: readonly { readonly name: string; readonly hostId: HostId }[]
+  }>({
+    summary: 'the bootstrap is waiting for the other initial members',
+    critical: false,
+    cause: ({ clusterId, down }) =>
+      `The bootstrap of ring ${shortId(clusterId)} is waiting for ` +
+      (listed(down.map(({ name, hostId }) => `${name} (${hostId})`)) ||
+        'the other initial members'),
+    impact: NO_RING,
+  }),
+
+  'ring.too-large': defineFinding<{ readonly reason: string }>({
+    summary: 'the initial members request more tokens than the ring record can hold',
+    critical: true,
+    cause: ({ reason }) => `Cannot bootstrap the ring: ${reason}`,
+    impact: NO_RING,
+  }),
+
+  'ring.foreign': defineFinding<
+    AboutNode & {
+      /** Set if only the address is known to belong to the other ring, not the node itself. */
+      readonly address?: Address
+      readonly otherClusterId: string
+      readonly clusterId: string
+      /** The only member of this ring, if it never had another one. */
+      readonly soleFounder?: string
+    }
+  >({
+    summary: 'a node belongs to a different ring with the same name',
+    critical: true,
+    cause: ({ node, address, otherClusterId, clusterId, soleFounder }) =>
+      (address === undefined ? node : `The agent at the address of ${node} (${address})`) +
+      ` belongs to ring ${shortId(otherClusterId)}, not to this ring ${shortId(clusterId)}` +
+      (soleFounder === undefined ? '' : `, which ${soleFounder} bootstrapped alone`),
+    impact:
+      'Two rings run independently: they can grant the same lock and accept conflicting writes.',
+  }),
+
+  'ring.frozen': defineFinding<LostQuorum>({
+    summary: 'the ring cannot change because its voters have no quorum',
+    critical: true,
+    cause: describeLostQuorum,
+    impact: 'Nodes cannot join, leave or be replaced, and keyspaces cannot be changed.',
+  }),
+
+  'voters.few': defineFinding<VoterCount>({
+    summary: 'the ring loses its quorum if one more voter fails',
+    critical: false,
+    cause: describeVoters,
+    impact: 'If one more voter fails, the ring cannot change.',
+  }),
+
+  'voter.mute': defineFinding<AboutNode>({
+    summary: 'a ring voter has stopped voting because its disk is stale or failing',
+    critical: true,
+    cause: ({ node }) => `${node} has stopped voting because its disk is stale or failing`,
+    impact: 'The node does not vote on ring changes and serves no rows.',
+  }),
+
+  'record.doubted': defineFinding<
+    AboutNode & {
+      readonly epoch: number
+      readonly digest: string
+      readonly confirmed: number
+      readonly needed: number
+    }
+  >({
+    summary: 'a node has a ring record that its voters do not confirm',
+    critical: true,
+    cause: ({ node, epoch, digest, confirmed, needed }) =>
+      `${node} has a record for epoch ${epoch} (${shortId(digest)}) that does not follow from this ` +
+      `agent's record: confirmed by ${counted(confirmed, 'voter')}, ${needed} needed`,
+    impact: 'This agent ignores that record. One of the two nodes may have a stale disk.',
+  }),
+
+  'ring.uneven': defineFinding<{
+    /** Ownership of the fullest node, relative to the mean of its rack. */
+    readonly imbalance: number
+    /** How long the ring must be unchanged before autoRebalance acts; null if it will not. */
+    readonly autoRebalanceAfterSeconds: number | null
+  }>({
+    summary: 'a node owns much more than the mean of its rack',
+    critical: false,
+    cause: ({ imbalance }) =>
+      `The fullest node owns ${imbalance.toFixed(2)} times the mean of its rack`,
+    impact: 'That node stores more data and serves more requests than the others.',
+    steps: ({ autoRebalanceAfterSeconds: pause }) => [
+      pause === null
+        ? { do: 'run', argv: ['murmur', 'rebalance'] }
+        : {
+            do: 'wait',
+            for: `autoRebalance starts once the ring has not changed for ${formatDuration(pause * 1000)}`,
+          },
+    ],
+  }),
+
+  'features.unused': defineFinding<{ readonly level: number; readonly supportedLevel: number }>({
+    summary: 'all members support a higher feature level than the ring uses',
+    critical: false,
+    cause: ({ level, supportedLevel }) =>
+      `The ring uses feature level ${level}, but all members support level ${supportedLevel}`,
+    impact: 'The features and safety checks of the higher level are off.',
+    steps: () => [{ do: 'run', argv: ['murmur', 'config', 'upgrade'], when: 'final' }],
+  }),
+
+  'intent.waits': defineFinding<BlockedChange>({
+    summary: 'a requested ring change is blocked',
+    critical: false,
+    cause: (evidence) => describeBlocked('Pending change', evidence),
+    impact: 'The change has not started.',
+  }),
+
+  'movement.waits': defineFinding<BlockedChange>({
+    summary: 'a range movement is blocked',
+    critical: false,
+    cause: (evidence) => describeBlocked('Range movement', evidence),
+    impact: 'No data is lost, but later changes to the same ranges have to wait.',
+  }),
+
+  'copy.waits': defineFinding<
+    AboutNode & {
+      readonly move: string
+      readonly reason: string
+      /** '' if the wait ends without an operator. */
+      readonly cause: CopyCause
+      /** Whether to offer a cancel. If the movement is blocked too, its own finding does. */
+      readonly offersCancel: boolean
+    }
+  >({
+    summary: 'streaming for a range movement is blocked',
+    critical: ({ cause }) => cause !== '',
+    cause: ({ node, move, reason }) =>
+      `Streaming to ${node} for movement ${move} is waiting: ${reason}`,
+    impact: 'The range movement cannot finish.',
+    steps: ({ move, cause, offersCancel }) => [
+      STREAMING_FIXES[cause],
+      offersCancel ? { do: 'run', argv: ['murmur', 'cancel', move], when: 'unwanted' } : '',
+    ],
+  }),
+}

@@ -1,0 +1,58 @@
+/** Counts the ranges that are under-replicated or unavailable while some nodes are absent. */
+import type { HostId } from '../../gossip/identity.js'
+import { eachLacking, placed, type Placement } from '../../ring/placement.js'
+import { placementsOf } from '../plan/footprint.js'
+import { ringOf } from '../plan/layout.js'
+import { majority, type RecordKeyspace, type RingRecord } from '../record/record.js'
+import type { RangeCounts } from './findings/data-findings.js'
+
+interface KeyspaceRangeCounts extends RangeCounts {
+  /** The most ranges that would lose their quorum if one more node failed. */
+  readonly atRisk: number
+}
+
+/** @param absent the nodes that are down or reject writes */
+export function countKeyspaceRanges(
+  record: RingRecord,
+  keyspace: RecordKeyspace,
+  absent: ReadonlySet<HostId>,
+): KeyspaceRangeCounts {
+  const current = countRanges(placed(ringOf(record), keyspace.replication), absent)
+  // While a range moves, requests also need a quorum of its new replicas.
+  const pending = record.moves.map((move) =>
+    countRanges(placementsOf(record, move, keyspace)[1], absent),
+  )
+  return [current, ...pending].find(({ unavailable }) => unavailable > 0) ?? current
+}
+
+/** The sums over all keyspaces; null if there is no keyspace. */
+export function countAllRanges(
+  record: RingRecord,
+  absent: ReadonlySet<HostId>,
+): RangeCounts | null {
+  if (record.keyspaces.length === 0) return null
+  const sums = { total: 0, underReplicated: 0, unavailable: 0 }
+  for (const keyspace of record.keyspaces) {
+    const counts = countKeyspaceRanges(record, keyspace, absent)
+    sums.total += counts.total
+    sums.underReplicated += counts.underReplicated
+    sums.unavailable += counts.unavailable
+  }
+  return sums
+}
+
+function countRanges(placement: Placement, absent: ReadonlySet<HostId>): KeyspaceRangeCounts {
+  const counts = { total: placement.ring.size, underReplicated: 0, unavailable: 0, atRisk: 0 }
+  if (absent.size === 0) return counts
+  const quorum = majority(placement.width)
+  /** For each node, the ranges that have exactly a quorum, with that node in it. */
+  const dependent = new Map<HostId, number>()
+  eachLacking(placement, absent, (position, available) => {
+    counts.underReplicated++
+    if (available < quorum) counts.unavailable++
+    if (available !== quorum) return
+    for (const { id } of placement.replicasAt(position))
+      if (!absent.has(id)) dependent.set(id, (dependent.get(id) ?? 0) + 1)
+  })
+  return { ...counts, atRisk: Math.max(0, ...dependent.values()) }
+}
