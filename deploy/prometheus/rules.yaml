@@ -14,286 +14,6 @@ groups:
           summary: Prometheus cannot scrape any agent, so no other alert can fire
           runbook: docs/monitoring.md#alerts
 
-      - alert: bind.loopback
-        expr: count by (cluster, node, grave) (murmur_findings{code="bind.loopback"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent listens on loopback, and its seeds are on other hosts'
-          runbook: docs/runbook.md#bindloopback
-          agents: '{{ $value }}'
-
-      - alert: udp.blocked
-        expr: count by (cluster, node, grave) (murmur_findings{code="udp.blocked"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed takes TCP connections and does not answer UDP'
-          runbook: docs/runbook.md#udpblocked
-          agents: '{{ $value }}'
-
-      - alert: address.family
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an IPv4-only agent cannot reach a member that advertises an IPv6 address'
-          runbook: docs/runbook.md#addressfamily
-          agents: '{{ $value }}'
-
-      - alert: member.unreached
-        expr: count by (cluster, node, grave) (murmur_findings{code="member.unreached"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected again and again: messages to it do not arrive'
-          runbook: docs/runbook.md#memberunreached
-          agents: '{{ $value }}'
-
-      - alert: member.suspected
-        expr: count by (cluster, node, grave) (murmur_findings{code="member.suspected"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected again and again, and refutes it each time'
-          runbook: docs/runbook.md#membersuspected
-          agents: '{{ $value }}'
-
-      - alert: node.stalled
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.stalled"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node stands still from time to time'
-          runbook: docs/runbook.md#nodestalled
-          agents: '{{ $value }}'
-
-      - alert: api.open
-        expr: count by (cluster, node, grave) (murmur_findings{code="api.open"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}anybody who reaches the API of a node from another host can stop the node and change the ring'
-          runbook: docs/runbook.md#apiopen
-          agents: '{{ $value }}'
-
-      - alert: seed.foreign
-        expr: count by (cluster, agent, grave) (murmur_findings{code="seed.foreign"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}a seed of the asked agent belongs to another cluster'
-          runbook: docs/runbook.md#seedforeign
-          agents: '{{ $value }}'
-
-      - alert: program.too-old
-        expr: count by (cluster, agent, grave) (murmur_findings{code="program.too-old"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the ring uses features that the asked agent does not know'
-          runbook: docs/runbook.md#programtoo-old
-          agents: '{{ $value }}'
-
-      - alert: features.unused
-        expr: count by (cluster, node, grave) (murmur_findings{code="features.unused"})
-        for: 24h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}all members support a newer feature level than the ring uses'
-          runbook: docs/runbook.md#featuresunused
-          agents: '{{ $value }}'
-
-      - alert: ring.none
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.none"})
-        for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}there is no ring yet'
-          runbook: docs/runbook.md#ringnone
-          agents: '{{ $value }}'
-
-      - alert: ring.several
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.several"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}an agent without a ring reaches two rings with the same name'
-          runbook: docs/runbook.md#ringseveral
-          agents: '{{ $value }}'
-
-      - alert: ring.founding
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.founding"})
-        for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the ring is not founded yet: this agent waits for the other founders'
-          runbook: docs/runbook.md#ringfounding
-          agents: '{{ $value }}'
-
-      - alert: ring.too-large
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.too-large"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}no ring can be founded: the nodes want more tokens than a record can hold'
-          runbook: docs/runbook.md#ringtoo-large
-          agents: '{{ $value }}'
-
-      - alert: ring.foreign
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.foreign"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node belongs to another ring with the same name'
-          runbook: docs/runbook.md#ringforeign
-          agents: '{{ $value }}'
-
-      - alert: ring.frozen
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.frozen"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring cannot change: too few voters are up'
-          runbook: docs/runbook.md#ringfrozen
-          agents: '{{ $value }}'
-
-      - alert: ring.uneven
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.uneven"})
-        for: 1d
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the fullest node holds much more than the mean of its rack'
-          runbook: docs/runbook.md#ringuneven
-          agents: '{{ $value }}'
-
-      - alert: voters.few
-        expr: count by (cluster, node, grave) (murmur_findings{code="voters.few"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}if one more voter fails, the ring cannot change'
-          runbook: docs/runbook.md#votersfew
-          agents: '{{ $value }}'
-
-      - alert: voter.mute
-        expr: count by (cluster, node, grave) (murmur_findings{code="voter.mute"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a voter does not vote: its disk failed, or is an old copy'
-          runbook: docs/runbook.md#votermute
-          agents: '{{ $value }}'
-
-      - alert: locks.frozen
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.frozen"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}no lock can be granted: too few voters of the locks are up'
-          runbook: docs/runbook.md#locksfrozen
-          agents: '{{ $value }}'
-
-      - alert: locks.resting
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.resting"})
-        for: 0s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}voters of the locks are up, and grant none for about a minute'
-          runbook: docs/runbook.md#locksresting
-          agents: '{{ $value }}'
-
-      - alert: locks.old-disk
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.old-disk"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node no longer votes on locks: its disk is an old copy'
-          runbook: docs/runbook.md#locksold-disk
-          agents: '{{ $value }}'
-
-      - alert: database.unwritable
-        expr: count by (cluster, database, grave) (murmur_findings{code="database.unwritable"})
-        for: 30s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.database }}{{ . }}: {{ end }}a database of Patroni takes no writes'
-          runbook: docs/runbook.md#databaseunwritable
-          agents: '{{ $value }}'
-
-      - alert: databases.full
-        expr: count by (cluster, node, grave) (murmur_findings{code="databases.full"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the store in which Patroni keeps its databases is nearly full'
-          runbook: docs/runbook.md#databasesfull
-          agents: '{{ $value }}'
-
-      - alert: record.doubted
-        expr: count by (cluster, node, grave) (murmur_findings{code="record.doubted"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has a record of the ring that the voters do not confirm'
-          runbook: docs/runbook.md#recorddoubted
-          agents: '{{ $value }}'
-
-      - alert: ranges.degraded
-        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.degraded"})
-        for: 10m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}ranges miss a copy, but each still has a majority'
-          runbook: docs/runbook.md#rangesdegraded
-          agents: '{{ $value }}'
-
-      - alert: ranges.unavailable
-        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.unavailable"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some ranges have no majority of their copies'
-          runbook: docs/runbook.md#rangesunavailable
-          agents: '{{ $value }}'
-
-      - alert: keyspace.few-nodes
-        expr: count by (cluster, node, grave) (murmur_findings{code="keyspace.few-nodes"})
-        for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a keyspace wants more copies than there are nodes'
-          runbook: docs/runbook.md#keyspacefew-nodes
-          agents: '{{ $value }}'
-
       - alert: node.down
         expr: count by (cluster, node, grave) (murmur_findings{code="node.down"})
         for: 2m
@@ -304,23 +24,13 @@ groups:
           runbook: docs/runbook.md#nodedown
           agents: '{{ $value }}'
 
-      - alert: service.failing
-        expr: count by (cluster, node, grave) (murmur_findings{code="service.failing"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a service that runs beside a node fails'
-          runbook: docs/runbook.md#servicefailing
-          agents: '{{ $value }}'
-
       - alert: node.expiring
         expr: count by (cluster, node, grave) (murmur_findings{code="node.expiring"})
         for: 5m
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member that is down will be removed soon (autoReplace)'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}autoReplace will soon remove a member that is down'
           runbook: docs/runbook.md#nodeexpiring
           agents: '{{ $value }}'
 
@@ -330,7 +40,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node holds an older record of the ring'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has an outdated ring record'
           runbook: docs/runbook.md#nodebehind
           agents: '{{ $value }}'
 
@@ -340,7 +50,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the store of a node uses an older record of the ring than the node'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store serves an older epoch than its agent'
           runbook: docs/runbook.md#storebehind
           agents: '{{ $value }}'
 
@@ -350,7 +60,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node is no member of the ring'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node is not a member of the ring'
           runbook: docs/runbook.md#nodeoutside
           agents: '{{ $value }}'
 
@@ -360,8 +70,18 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node that left the ring, or was removed, still runs or is still listed'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a decommissioned or removed node is still running or still listed'
           runbook: docs/runbook.md#nodebanned
+          agents: '{{ $value }}'
+
+      - alert: node.stalled
+        expr: count by (cluster, node, grave) (murmur_findings{code="node.stalled"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the process of a node pauses repeatedly'
+          runbook: docs/runbook.md#nodestalled
           agents: '{{ $value }}'
 
       - alert: name.shared
@@ -380,38 +100,8 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member was started with another --dc, --rack or --tokens than the ring has for it'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the datacenter, rack or token count of a member differs from the ring record'
           runbook: docs/runbook.md#settingsdiffer
-          agents: '{{ $value }}'
-
-      - alert: intent.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="intent.waits"})
-        for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a requested change of the ring waits'
-          runbook: docs/runbook.md#intentwaits
-          agents: '{{ $value }}'
-
-      - alert: movement.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="movement.waits"})
-        for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a movement of ranges waits'
-          runbook: docs/runbook.md#movementwaits
-          agents: '{{ $value }}'
-
-      - alert: copy.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="copy.waits"})
-        for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a copy of rows waits'
-          runbook: docs/runbook.md#copywaits
           agents: '{{ $value }}'
 
       - alert: clock.differs
@@ -420,7 +110,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the clock of a node differs by more than a minute from most others'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the clock of a node differs from most others by more than a minute'
           runbook: docs/runbook.md#clockdiffers
           agents: '{{ $value }}'
 
@@ -430,8 +120,428 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node started with a clock more than a year ahead, and the others ignore it'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node is ignored because it started with a clock more than a year ahead'
           runbook: docs/runbook.md#clockrefused
+          agents: '{{ $value }}'
+
+      - alert: program.too-old
+        expr: count by (cluster, agent, grave) (murmur_findings{code="program.too-old"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the agent does not support the feature level of the ring'
+          runbook: docs/runbook.md#programtoo-old
+          agents: '{{ $value }}'
+
+      - alert: service.failing
+        expr: count by (cluster, node, grave) (murmur_findings{code="service.failing"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a service instance fails its health check'
+          runbook: docs/runbook.md#servicefailing
+          agents: '{{ $value }}'
+
+      - alert: bind.loopback
+        expr: count by (cluster, node, grave) (murmur_findings{code="bind.loopback"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent listens on loopback, but its seeds are on other hosts'
+          runbook: docs/runbook.md#bindloopback
+          agents: '{{ $value }}'
+
+      - alert: udp.blocked
+        expr: count by (cluster, node, grave) (murmur_findings{code="udp.blocked"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed accepts TCP connections but does not respond over UDP'
+          runbook: docs/runbook.md#udpblocked
+          agents: '{{ $value }}'
+
+      - alert: seed.foreign
+        expr: count by (cluster, agent, grave) (murmur_findings{code="seed.foreign"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}a seed belongs to a different cluster'
+          runbook: docs/runbook.md#seedforeign
+          agents: '{{ $value }}'
+
+      - alert: member.unreached
+        expr: count by (cluster, node, grave) (murmur_findings{code="member.unreached"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected repeatedly because messages do not reach it'
+          runbook: docs/runbook.md#memberunreached
+          agents: '{{ $value }}'
+
+      - alert: member.suspected
+        expr: count by (cluster, node, grave) (murmur_findings{code="member.suspected"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected repeatedly and refutes each suspicion'
+          runbook: docs/runbook.md#membersuspected
+          agents: '{{ $value }}'
+
+      - alert: address.family
+        expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an IPv4-only agent cannot reach a member that advertises an IPv6 address'
+          runbook: docs/runbook.md#addressfamily
+          agents: '{{ $value }}'
+
+      - alert: address.shut
+        expr: count by (cluster, node, grave) (murmur_findings{code="address.shut"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has stopped listening on one of its addresses'
+          runbook: docs/runbook.md#addressshut
+          agents: '{{ $value }}'
+
+      - alert: ring.none
+        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.none"})
+        for: 15m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the ring has not been bootstrapped'
+          runbook: docs/runbook.md#ringnone
+          agents: '{{ $value }}'
+
+      - alert: ring.several
+        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.several"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}a joining agent reaches two rings with the same name'
+          runbook: docs/runbook.md#ringseveral
+          agents: '{{ $value }}'
+
+      - alert: ring.founding
+        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.founding"})
+        for: 15m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the bootstrap is waiting for the other initial members'
+          runbook: docs/runbook.md#ringfounding
+          agents: '{{ $value }}'
+
+      - alert: ring.too-large
+        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.too-large"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the initial members request more tokens than the ring record can hold'
+          runbook: docs/runbook.md#ringtoo-large
+          agents: '{{ $value }}'
+
+      - alert: ring.foreign
+        expr: count by (cluster, node, grave) (murmur_findings{code="ring.foreign"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node belongs to a different ring with the same name'
+          runbook: docs/runbook.md#ringforeign
+          agents: '{{ $value }}'
+
+      - alert: ring.frozen
+        expr: count by (cluster, node, grave) (murmur_findings{code="ring.frozen"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring cannot change because its voters have no quorum'
+          runbook: docs/runbook.md#ringfrozen
+          agents: '{{ $value }}'
+
+      - alert: voters.few
+        expr: count by (cluster, node, grave) (murmur_findings{code="voters.few"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring loses its quorum if one more voter fails'
+          runbook: docs/runbook.md#votersfew
+          agents: '{{ $value }}'
+
+      - alert: voter.mute
+        expr: count by (cluster, node, grave) (murmur_findings{code="voter.mute"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a ring voter has stopped voting because its disk is stale or failing'
+          runbook: docs/runbook.md#votermute
+          agents: '{{ $value }}'
+
+      - alert: record.doubted
+        expr: count by (cluster, node, grave) (murmur_findings{code="record.doubted"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has a ring record that its voters do not confirm'
+          runbook: docs/runbook.md#recorddoubted
+          agents: '{{ $value }}'
+
+      - alert: ring.uneven
+        expr: count by (cluster, node, grave) (murmur_findings{code="ring.uneven"})
+        for: 1d
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node owns much more than the mean of its rack'
+          runbook: docs/runbook.md#ringuneven
+          agents: '{{ $value }}'
+
+      - alert: features.unused
+        expr: count by (cluster, node, grave) (murmur_findings{code="features.unused"})
+        for: 24h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}all members support a higher feature level than the ring uses'
+          runbook: docs/runbook.md#featuresunused
+          agents: '{{ $value }}'
+
+      - alert: intent.waits
+        expr: count by (cluster, node, grave) (murmur_findings{code="intent.waits"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a requested ring change is blocked'
+          runbook: docs/runbook.md#intentwaits
+          agents: '{{ $value }}'
+
+      - alert: movement.waits
+        expr: count by (cluster, node, grave) (murmur_findings{code="movement.waits"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a range movement is blocked'
+          runbook: docs/runbook.md#movementwaits
+          agents: '{{ $value }}'
+
+      - alert: copy.waits
+        expr: count by (cluster, node, grave) (murmur_findings{code="copy.waits"})
+        for: 15m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}streaming for a range movement is blocked'
+          runbook: docs/runbook.md#copywaits
+          agents: '{{ $value }}'
+
+      - alert: ranges.degraded
+        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.degraded"})
+        for: 10m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some ranges are under-replicated but still have a quorum'
+          runbook: docs/runbook.md#rangesdegraded
+          agents: '{{ $value }}'
+
+      - alert: ranges.unavailable
+        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.unavailable"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some ranges have no quorum of replicas'
+          runbook: docs/runbook.md#rangesunavailable
+          agents: '{{ $value }}'
+
+      - alert: keyspace.few-nodes
+        expr: count by (cluster, node, grave) (murmur_findings{code="keyspace.few-nodes"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the replication factor of a keyspace exceeds the number of nodes'
+          runbook: docs/runbook.md#keyspacefew-nodes
+          agents: '{{ $value }}'
+
+      - alert: replica.behind
+        expr: count by (cluster, node, grave) (murmur_findings{code="replica.behind"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica has missed writes'
+          runbook: docs/runbook.md#replicabehind
+          agents: '{{ $value }}'
+
+      - alert: copies.unproved
+        expr: count by (cluster, node, grave) (murmur_findings{code="copies.unproved"})
+        for: 1h
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}no full repair of a keyspace has completed for a day'
+          runbook: docs/runbook.md#copiesunproved
+          agents: '{{ $value }}'
+
+      - alert: rows.refused
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.refused"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node rejects writes because its disk is full or its store fails'
+          runbook: docs/runbook.md#rowsrefused
+          agents: '{{ $value }}'
+
+      - alert: rows.engine
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.engine"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a storage engine violates its contract'
+          runbook: docs/runbook.md#rowsengine
+          agents: '{{ $value }}'
+
+      - alert: rows.damaged
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.damaged"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node found corrupt rows on its disk'
+          runbook: docs/runbook.md#rowsdamaged
+          agents: '{{ $value }}'
+
+      - alert: rows.lost
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.lost"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica has lost rows'
+          runbook: docs/runbook.md#rowslost
+          agents: '{{ $value }}'
+
+      - alert: rows.old-disk
+        expr: count by (cluster, node, grave) (murmur_findings{code="rows.old-disk"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica restarted with a stale disk'
+          runbook: docs/runbook.md#rowsold-disk
+          agents: '{{ $value }}'
+
+      - alert: data.mixed
+        expr: count by (cluster, node, grave) (murmur_findings{code="data.mixed"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the members do not all use the same kind of store'
+          runbook: docs/runbook.md#datamixed
+          agents: '{{ $value }}'
+
+      - alert: disk.failing
+        expr: count by (cluster, node, grave) (murmur_findings{code="disk.failing"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot write its state to disk'
+          runbook: docs/runbook.md#diskfailing
+          agents: '{{ $value }}'
+
+      - alert: state.lost
+        expr: count by (cluster, node, grave) (murmur_findings{code="state.lost"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node has lost writes to its state database'
+          runbook: docs/runbook.md#statelost
+          agents: '{{ $value }}'
+
+      - alert: locks.frozen
+        expr: count by (cluster, node, grave) (murmur_findings{code="locks.frozen"})
+        for: 1m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}no lock can be granted because the lock voters have no quorum'
+          runbook: docs/runbook.md#locksfrozen
+          agents: '{{ $value }}'
+
+      - alert: locks.resting
+        expr: count by (cluster, node, grave) (murmur_findings{code="locks.resting"})
+        for: 0s
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the lock voters are waiting for earlier leases to expire'
+          runbook: docs/runbook.md#locksresting
+          agents: '{{ $value }}'
+
+      - alert: locks.old-disk
+        expr: count by (cluster, node, grave) (murmur_findings{code="locks.old-disk"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a lock voter has stopped voting because its disk is stale'
+          runbook: docs/runbook.md#locksold-disk
+          agents: '{{ $value }}'
+
+      - alert: database.unwritable
+        expr: count by (cluster, database, grave) (murmur_findings{code="database.unwritable"})
+        for: 30s
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.database }}{{ . }}: {{ end }}a Patroni database accepts no writes'
+          runbook: docs/runbook.md#databaseunwritable
+          agents: '{{ $value }}'
+
+      - alert: databases.full
+        expr: count by (cluster, node, grave) (murmur_findings{code="databases.full"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}Patroni''s store is nearly full'
+          runbook: docs/runbook.md#databasesfull
+          agents: '{{ $value }}'
+
+      - alert: api.open
+        expr: count by (cluster, node, grave) (murmur_findings{code="api.open"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the API of a node is reachable from other hosts without authentication'
+          runbook: docs/runbook.md#apiopen
           agents: '{{ $value }}'
 
       - alert: encryption.partial
@@ -440,7 +550,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some agents still send or accept messages that are not encrypted'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}some agents still send or accept unencrypted messages'
           runbook: docs/runbook.md#encryptionpartial
           agents: '{{ $value }}'
 
@@ -450,7 +560,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the exchange of a key is not finished'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a key rotation is not finished'
           runbook: docs/runbook.md#keyrotation
           agents: '{{ $value }}'
 
@@ -460,7 +570,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}two nodes have different keyrings, and do not hear each other'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}two nodes cannot communicate because their keyrings differ'
           runbook: docs/runbook.md#keyunknown
           agents: '{{ $value }}'
 
@@ -470,7 +580,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot read its keyring, and continues with the former keys'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot use its keyring file and keeps its previous keys'
           runbook: docs/runbook.md#keyringrefused
           agents: '{{ $value }}'
 
@@ -480,7 +590,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the certificate of the API of a node ends soon, or has ended'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the API certificate of a node expires soon or has expired'
           runbook: docs/runbook.md#certificateends
           agents: '{{ $value }}'
 
@@ -490,7 +600,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot read the new certificate of its API, and continues with the former one'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot load its new API certificate'
           runbook: docs/runbook.md#certificaterefused
           agents: '{{ $value }}'
 
@@ -502,114 +612,4 @@ groups:
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot read its tokens file, or a line of it'
           runbook: docs/runbook.md#tokensrefused
-          agents: '{{ $value }}'
-
-      - alert: address.shut
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.shut"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node no longer listens at one of its addresses'
-          runbook: docs/runbook.md#addressshut
-          agents: '{{ $value }}'
-
-      - alert: disk.failing
-        expr: count by (cluster, node, grave) (murmur_findings{code="disk.failing"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node could not write its state to its disk'
-          runbook: docs/runbook.md#diskfailing
-          agents: '{{ $value }}'
-
-      - alert: state.lost
-        expr: count by (cluster, node, grave) (murmur_findings{code="state.lost"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node has lost writes to its state'
-          runbook: docs/runbook.md#statelost
-          agents: '{{ $value }}'
-
-      - alert: rows.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.refused"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node refuses rows: its disk is too full, or its store fails'
-          runbook: docs/runbook.md#rowsrefused
-          agents: '{{ $value }}'
-
-      - alert: rows.engine
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.engine"})
-        for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the engine under the rows of a node breaks a rule of its contract'
-          runbook: docs/runbook.md#rowsengine
-          agents: '{{ $value }}'
-
-      - alert: replica.behind
-        expr: count by (cluster, node, grave) (murmur_findings{code="replica.behind"})
-        for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica may lack rows that were written while it was away'
-          runbook: docs/runbook.md#replicabehind
-          agents: '{{ $value }}'
-
-      - alert: copies.unproved
-        expr: count by (cluster, node, grave) (murmur_findings{code="copies.unproved"})
-        for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the copies of a keyspace were not proved equal for a day'
-          runbook: docs/runbook.md#copiesunproved
-          agents: '{{ $value }}'
-
-      - alert: rows.damaged
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.damaged"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node found damaged rows on its disk'
-          runbook: docs/runbook.md#rowsdamaged
-          agents: '{{ $value }}'
-
-      - alert: rows.lost
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.lost"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica had lost rows'
-          runbook: docs/runbook.md#rowslost
-          agents: '{{ $value }}'
-
-      - alert: rows.old-disk
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.old-disk"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica came back with an earlier copy of its rows'
-          runbook: docs/runbook.md#rowsold-disk
-          agents: '{{ $value }}'
-
-      - alert: data.mixed
-        expr: count by (cluster, node, grave) (murmur_findings{code="data.mixed"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the members do not all keep rows in the same way'
-          runbook: docs/runbook.md#datamixed
           agents: '{{ $value }}'

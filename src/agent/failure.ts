@@ -3,7 +3,7 @@
  * and what to do next. Bugs are assertions and junk is a value; neither of them comes here.
  */
 import { advise, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
-import { Message, type MessageText } from '../base/message.js'
+import { StructuredMessage, type MessageText } from '../base/message.js'
 
 /** What an operator can mend: thrown, and told with the next step. */
 export class OperatorError extends Error {
@@ -37,7 +37,8 @@ export class OperatorError extends Error {
 function resolveAdvice(
   advice: MessageText | readonly AdvisedStep[] | Advice,
 ): [next: MessageText, steps: readonly AdvisedStep[]] {
-  if (typeof advice === 'string' || advice instanceof Message) return [advice, advise(advice).steps]
+  if (typeof advice === 'string' || advice instanceof StructuredMessage)
+    return [advice, advise(advice).steps]
   if (!('next' in advice)) return [describeSteps(advice), advice]
   const described = describeSteps(advice.steps)
   return [described.text === advice.next ? described : advice.next, advice.steps]

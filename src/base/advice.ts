@@ -7,7 +7,7 @@ import { listed } from './listed.js'
 import {
   command,
   joinMessages,
-  Message,
+  StructuredMessage,
   msg,
   remoteCommand,
   setting,
@@ -114,7 +114,9 @@ export interface Advice {
 export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice {
   const steps = given
     .filter((step) => step !== '')
-    .map((step) => (typeof step === 'string' || step instanceof Message ? manualStep(step) : step))
+    .map((step) =>
+      typeof step === 'string' || step instanceof StructuredMessage ? manualStep(step) : step,
+    )
   return { next: sayAll(steps), steps }
 }
 
@@ -168,7 +170,7 @@ export function sayAll(steps: readonly AdvisedStep[]): string {
   return describeSteps(steps).text
 }
 
-export function describeSteps(steps: readonly AdvisedStep[]): Message {
+export function describeSteps(steps: readonly AdvisedStep[]): StructuredMessage {
   return joinMessages(steps.map(describeStep))
 }
 
@@ -178,7 +180,7 @@ export function say(step: AdvisedStep): string {
 }
 
 /** One step as one sentence, with its commands and settings as values. */
-export function describeStep(step: AdvisedStep): Message {
+export function describeStep(step: AdvisedStep): StructuredMessage {
   const { when, why, loses } = step
   const cases = [when && CASES[when], why, loses && 'as a last resort'].filter(
     (each) => each !== undefined,
@@ -205,9 +207,9 @@ export function commandOf(step: AdvisedAction): readonly string[] | undefined {
   }
 }
 
-function capital({ parts: [first = '', ...rest] }: Message): Message {
-  if (typeof first !== 'string') return new Message([first, ...rest])
-  return new Message([first.charAt(0).toUpperCase(), first.slice(1), ...rest])
+function capital({ parts: [first = '', ...rest] }: StructuredMessage): StructuredMessage {
+  if (typeof first !== 'string') return new StructuredMessage([first, ...rest])
+  return new StructuredMessage([first.charAt(0).toUpperCase(), first.slice(1), ...rest])
 }
 
 function describeCommand(step: AdvisedAction): MessageText {
@@ -233,7 +235,7 @@ function sayAction(step: AdvisedAction): MessageText {
     case 'run':
       return msg`run ${line}${at(step.on)}`
     case 'wait':
-      return msg`wait: ${new Message(step.parts ?? [step.for])}`
+      return msg`wait: ${new StructuredMessage(step.parts ?? [step.for])}`
     case 'keep':
       return `do not stop or change ${listed(step.nodes, 'or')}: the cluster depends on ${step.nodes.length === 1 ? 'it' : 'them'} now`
     case 'copy keyring':
@@ -252,7 +254,7 @@ function sayAction(step: AdvisedAction): MessageText {
       return msg`restart ${step.node}${flags}${caution}`
     }
     case 'mend':
-      return msg`${new Message(step.parts ?? [step.how])}${at(step.on)}`
+      return msg`${new StructuredMessage(step.parts ?? [step.how])}${at(step.on)}`
   }
 }
 

@@ -3,7 +3,7 @@
  * agents of version 0.1.0, from gossip below feature level 5, and in API fields that are plain strings.
  */
 import type { Address } from './machine.js'
-import { Message, type MessagePart } from './message.js'
+import { StructuredMessage, type MessagePart } from './message.js'
 
 /** A command in backticks, and a phrase right after it that sends the reader to another host. */
 const COMMAND = /`murmur ([^`\n]+)`(?=((?: shows(?: it| the CODE)?)? on \w+ hosts?\b)?)/g
@@ -11,18 +11,18 @@ const COMMAND = /`murmur ([^`\n]+)`(?=((?: shows(?: it| the CODE)?)? on \w+ host
 const SHELL_WORD = /(?:'[^']*'|\\'|[^\s'])+/g
 
 /** Turns each command in backticks into a value. Rendered in the default style, the text is unchanged. */
-export function parseLegacyMessage(text: string): Message {
+export function parseLegacyMessage(text: string): StructuredMessage {
   const parts: MessagePart[] = []
   let end = 0
   for (const { 0: whole, 1: line = '', 2: otherHost, index } of text.matchAll(COMMAND)) {
     const words = line.match(SHELL_WORD) ?? []
     const command = words.map((word) => word.replace(/'([^']*)'|\\(')/g, '$1$2'))
     // A pipeline or a redirection is more than a list of arguments, and stays text.
-    if (new Message([{ command }]).text !== whole) continue
+    if (new StructuredMessage([{ command }]).text !== whole) continue
     parts.push(text.slice(end, index), { command, ...(otherHost && { remote: true }) })
     end = index + whole.length
   }
-  return new Message([...parts, text.slice(end)])
+  return new StructuredMessage([...parts, text.slice(end)])
 }
 
 /** Returns the words of the form HOST:PORT. */

@@ -34,7 +34,7 @@ export interface MessageStyle {
 }
 
 /** A sequence of text, commands and settings. Create one with `msg`. */
-export class Message {
+export class StructuredMessage {
   readonly parts: readonly MessagePart[]
 
   constructor(parts: readonly MessagePart[]) {
@@ -62,7 +62,7 @@ export class Message {
 }
 
 /** What errors, logs and findings accept. A plain string contains no command and no setting. */
-export type MessageText = string | Message
+export type MessageText = string | StructuredMessage
 
 /**
  * Template tag that builds a message. A line break followed by indentation becomes one space, so a
@@ -71,11 +71,11 @@ export type MessageText = string | Message
 export function msg(
   literals: TemplateStringsArray,
   ...values: readonly (MessageText | number | bigint)[]
-): Message {
-  return new Message(
+): StructuredMessage {
+  return new StructuredMessage(
     literals.flatMap((literal, index) => {
       const value = values[index] ?? ''
-      const parts = value instanceof Message ? value.parts : [String(value)]
+      const parts = value instanceof StructuredMessage ? value.parts : [String(value)]
       return [literal.replace(/ *\n +/g, ' '), ...parts]
     }),
   )
@@ -87,13 +87,16 @@ export function msg(
  * @param fixed the constant arguments after `murmur`, separated by spaces
  * @param args further arguments, each one word, which is quoted for the shell if necessary
  */
-export function command(fixed: string, ...args: readonly (string | number)[]): Message {
-  return new Message([{ command: toArguments(fixed, args) }])
+export function command(fixed: string, ...args: readonly (string | number)[]): StructuredMessage {
+  return new StructuredMessage([{ command: toArguments(fixed, args) }])
 }
 
 /** Like `command`, for one that is to be run on another host or against another agent. */
-export function remoteCommand(fixed: string, ...args: readonly (string | number)[]): Message {
-  return new Message([{ command: toArguments(fixed, args), remote: true }])
+export function remoteCommand(
+  fixed: string,
+  ...args: readonly (string | number)[]
+): StructuredMessage {
+  return new StructuredMessage([{ command: toArguments(fixed, args), remote: true }])
 }
 
 function toArguments(fixed: string, args: readonly (string | number)[]): string[] {
@@ -101,26 +104,33 @@ function toArguments(fixed: string, args: readonly (string | number)[]): string[
 }
 
 /** An agent setting: `setting('dataDir')`, `setting('bind', 'HOST:PORT')`. The value is unquoted. */
-export function setting(key: string, value?: string | number): Message {
-  return new Message([{ setting: key, ...(value !== undefined && { value: String(value) }) }])
+export function setting(key: string, value?: string | number): StructuredMessage {
+  return new StructuredMessage([
+    { setting: key, ...(value !== undefined && { value: String(value) }) },
+  ])
 }
 
-export function toMessage(text: MessageText): Message {
-  return typeof text === 'string' ? new Message([text]) : text
+export function toMessage(text: MessageText): StructuredMessage {
+  return typeof text === 'string' ? new StructuredMessage([text]) : text
 }
 
 /** Joins messages like `Array.join`, but skips empty ones. */
-export function joinMessages(texts: readonly MessageText[], separator = ' '): Message {
+export function joinMessages(texts: readonly MessageText[], separator = ' '): StructuredMessage {
   const messages = texts.map(toMessage).filter(({ parts }) => parts.length > 0)
-  return new Message(
+  return new StructuredMessage(
     messages.flatMap(({ parts }, index) => (index === 0 ? parts : [separator, ...parts])),
   )
 }
 
 /** Transforms the plain text of a message and keeps its commands and settings. */
-export function mapText(text: MessageText, transform: (plain: string) => string): Message {
+export function mapText(
+  text: MessageText,
+  transform: (plain: string) => string,
+): StructuredMessage {
   const { parts } = toMessage(text)
-  return new Message(parts.map((part) => (typeof part === 'string' ? transform(part) : part)))
+  return new StructuredMessage(
+    parts.map((part) => (typeof part === 'string' ? transform(part) : part)),
+  )
 }
 
 export function renderMessage(text: MessageText, style: MessageStyle = {}): string {

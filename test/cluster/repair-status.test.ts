@@ -67,7 +67,7 @@ test('a keyspace is proved as far as the node whose copies are proved least', ()
   const partly = viewOf({ name: 'n1', ...proof(NOW) }, { name: 'n2', ...proof(null) })
   expect(repairStatus(partly, record).keyspaces).toMatchObject([{ provedTo: null }])
   expect(copiesUnproved(partly, record, { steps: [] }, NOW)).toMatchObject([
-    { what: expect.stringMatching(/shop.* not proved equal for 25 h$/) },
+    { evidence: { hours: 25, waitingFor: [] } },
   ])
   expect(copiesUnproved(partly, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
 })

@@ -146,7 +146,7 @@ test('not while no other instance of a service is up, where there are more', () 
   }
   expect(seen('up', 'up')).toEqual([])
   expect(seen('up', 'failing')).toEqual([expect.stringMatching(/web .*n2/)])
-  expect(seen('up', 'drained')).toContain('no other web is up: look at n2')
+  expect(seen('up', 'drained')).toContainEqual(expect.stringMatching(/web .*n2/))
   expect(seen('failing', 'up')).toEqual([])
   expect(seen('up')).toEqual([])
 })

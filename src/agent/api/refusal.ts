@@ -3,7 +3,7 @@
  * about it. An error may quote what it refuses, but does not send a megabyte of it back.
  */
 import { sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
-import { Message, type MessageText } from '../../base/message.js'
+import { StructuredMessage, type MessageText } from '../../base/message.js'
 import { HttpAnswer } from './answer.js'
 
 /**
@@ -30,7 +30,7 @@ export function errorBody(
   next: MessageText | readonly AdvisedStep[],
 ): ErrorBody {
   const said = { code, message: brief(String(message)) }
-  if (typeof next === 'string' || next instanceof Message)
+  if (typeof next === 'string' || next instanceof StructuredMessage)
     return { error: { ...said, next: brief(String(next)) } }
   return { error: { ...said, next: sayAll(next), steps: next.map(toldStep) } }
 }

@@ -5,7 +5,7 @@
 import { manualStep } from '../../base/advice.js'
 import {
   mapText,
-  Message,
+  StructuredMessage,
   renderMessage,
   type MessageStyle,
   type MessageText,
@@ -138,5 +138,5 @@ export function errorInWordsOf(origins: Origins, error: unknown): unknown {
 
 function renderManualStep(origins: Origins, step: ReturnType<typeof manualStep>): typeof step {
   const { parts = [step.how], ...rest } = step
-  return { ...rest, ...manualStep(inWordsOf(origins, new Message(parts))) }
+  return { ...rest, ...manualStep(inWordsOf(origins, new StructuredMessage(parts))) }
 }

@@ -4,7 +4,7 @@
  * code is never renamed and never changes its meaning.
  */
 import { advise, describeSteps, type Advice, type AdvisedStep } from '../../base/advice.js'
-import { msg, type Message, type MessageText } from '../../base/message.js'
+import { msg, type StructuredMessage, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import { DATA_FINDINGS } from './findings/data-findings.js'
 import type { FindingDefinition } from './findings/definition.js'
@@ -92,6 +92,9 @@ export function getFixedImpact(code: string): string {
 }
 
 /** The cause and the steps as one paragraph, for logs. */
-export function describeFinding({ what, steps }: Pick<Finding, 'what' | 'steps'>): Message {
+export function describeFinding({
+  what,
+  steps,
+}: Pick<Finding, 'what' | 'steps'>): StructuredMessage {
   return steps.length === 0 ? msg`${what}.` : msg`${what}. ${describeSteps(steps)}`
 }

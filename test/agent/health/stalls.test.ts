@@ -34,7 +34,7 @@ test('three long stalls in five minutes are told, at most once a minute, and are
   for (const millis of [1500, 2000, 2500]) stall(millis)
   expect(said).toEqual([{ pauses: 3, longestMs: 1600 }])
   jest.advanceTimersByTime(MINUTE)
-  expect(said).toEqual([said[0], 'it stood still 5 times in 5 minutes, for up to 2.5 s'])
+  expect(said).toEqual([said[0], { pauses: 5, longestMs: 2500 }])
   expect([...found.keys()]).toEqual(['node.stalled'])
   jest.advanceTimersByTime(5 * MINUTE)
   expect([...found.keys()]).toEqual([])
