@@ -64,7 +64,7 @@ function problemOfBan(
   as: 'removed' | 'replaced' | 'left',
 ): string | undefined {
   if (row === SELF) return 'a node cannot ban itself'
-  if (row === NO_ROW) return 'no such host id is known'
+  if (row === NO_ROW) return 'unknown host ID'
   const held = members.member(row)
-  return supersedes({ state: as, incarnation: 0 }, held) ? undefined : `it is ${held.state} already`
+  return supersedes({ state: as, incarnation: 0 }, held) ? undefined : `it is already ${held.state}`
 }

@@ -207,7 +207,7 @@ test('a seed of another cluster is named on both sides, and nothing is merged', 
     reasons: [
       {
         code: 'seed.foreign',
-        message: `Seed ${blue.address} belongs to another cluster than green.`,
+        message: `Seed ${blue.address} does not belong to the cluster green.`,
       },
     ],
   })

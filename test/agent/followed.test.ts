@@ -78,7 +78,7 @@ test('the first host founds no second ring when its disk was lost, or was moved 
   await until(() => sizeOf(b) === 2)
   writeFileSync(join(base, 'kept/witness.json'), witness)
   // The node is removed: only its directory is in the way of another cluster.
-  const next = expect.stringContaining(`move ${join(base, 'kept')} out of its folder`)
+  const next = expect.stringContaining(`move ${join(base, 'kept')} out of its parent directory`)
   await expect(start('a', first)).rejects.toMatchObject({ ...refused, next })
   await start('a', { bind: a.address, join: await b.joinCode() })
   await until(() => sizeOf(b) === 3)

@@ -93,7 +93,9 @@ test('a change that does not fit into the record is put aside, and the others go
   for (let now = HOUR; now < HOUR + 20_000; now += 250) asked.work(full, own, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
-  expect(asked.blocked).toMatchObject([{ why: 'the record of the ring has no room for it' }])
+  expect(asked.blocked).toMatchObject([
+    { why: 'it would exceed the size limit of the ring record' },
+  ])
 })
 
 test('beside voters that lag, a request is proposed that took the place of another at the last moment', () => {
@@ -174,7 +176,9 @@ test('a removal that nobody asked for needs the policy, and to have been seen lo
   const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
   const on = after(four, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
   expect(objection(four, remove, 2 * HOUR)).toBe('autoReplace is off')
-  expect(objection(on, remove, HOUR / 2)).toBe('n4 has not been down for long enough here')
+  expect(objection(on, remove, HOUR / 2)).toBe(
+    'n4 has not been down long enough, as seen by this voter',
+  )
   expect(objection(on, remove, HOUR)).toBeUndefined()
 })
 
@@ -187,7 +191,9 @@ test('nothing else happens that nobody asked for', () => {
       replication: { kind: 'simple', factor: { all: 1, transient: 0 } },
     },
   ])
-  expect(objection(shop, drop, HOUR)).toBe('nobody asked for it, and no policy would drop')
+  expect(objection(shop, drop, HOUR)).toBe(
+    'the request has no author, and no automatic policy requests drop',
+  )
 })
 
 /** Voters who judge as n1 does in all of the above; the proposer itself sees nothing amiss. */
@@ -289,13 +295,13 @@ describe('what most voters object to is over, and no later ballot takes it over'
       'autoReplace removes a node too early',
       on,
       intentOf(NOBODY_ASKED, 1, 0, remove('n4')),
-      /n4 has not been down for long enough/,
+      /n4 has not been down long enough/,
     ],
     [
       'something happens that nobody asked for, and no policy would do',
       shop,
       intentOf(NOBODY_ASKED, 1, 0, { kind: 'drop', name: 'shop' }),
-      /nobody asked for it/,
+      /has no author/,
     ],
     ['an intent was cancelled', four, gone, /remove n4 was cancelled/],
   ])('%s', (_, parent, intent, reason) => {
@@ -323,7 +329,7 @@ describe('what most voters object to is over, and no later ballot takes it over'
     const voters = new Voters(four, [])
     const { inputs } = proposalOf(four, gone)
     const lost = voters.ballot(n1, 1, { value: shop.bytes, inputs })
-    const reason = 'another record follows from its inputs'
+    const reason = "the proposal's inputs produce a different record on this voter"
     expect(lost).toEqual({ kind: 'lost', reason, isOpposed: true })
     expect(voters.accepted).toBe(0)
   })

@@ -113,7 +113,7 @@ test('what is given up is counted: ranges without a copy, and without a majority
 
 describe('it is refused, with the next step,', () => {
   test.each<[string, string[], RegExp]>([
-    ['where a majority is left', ['n1', 'n2', 'n3'], /3 of 5 voters are left, and 3 are enough/],
+    ['where a majority is left', ['n1', 'n2', 'n3'], /3 of 5 voters survive, and 3 form a quorum/],
     ['without a survivor', [], /a survivor must be a member with tokens/],
     ['with a survivor who is no member', ['n1', 'n9'], /a survivor must be a member/],
   ])('%s', (_, survivors, why) => {
@@ -125,13 +125,15 @@ describe('it is refused, with the next step,', () => {
   test('to use the record on a node that is not of it, or is further on', () => {
     const made = recovered(five, 'n1', 'n2')
     expect(mayAdopt(five, made, idOf('n2'))).toBeUndefined()
-    expect(mayAdopt(five, made, idOf('n3'))?.why).toBe('this node is none of its survivors')
+    expect(mayAdopt(five, made, idOf('n3'))?.why).toBe(
+      "this node is not among the record's survivors",
+    )
     const later = after(five, [{ kind: 'drop', name: 'shop' }])
-    expect(mayAdopt(later, made, idOf('n2'))?.why).toBe('this node holds epoch 3 already')
-    expect(mayAdopt(made, made, idOf('n2'))?.why).toBe('this node has that record already')
+    expect(mayAdopt(later, made, idOf('n2'))?.why).toBe('this node is already at epoch 3')
+    expect(mayAdopt(made, made, idOf('n2'))?.why).toBe('this node already has that record')
     const again = recovered(later, 'n1', 'n2')
     expect(mayAdopt(finished(made), again, idOf('n2'))?.why).toMatch(
-      /generation 1, the record of 1/,
+      /generation 1, but the record is at 1/,
     )
     expect(mayAdopt(again, made, idOf('n2'))).toBeDefined()
   })

@@ -90,7 +90,7 @@ test('a node that may replace either of two members is told so in time, though n
   const { kinds, rules, outbox } = asking('n3', 'twin')
   for (let now = 0; now < 10_000; now = rules.wakeAt) kinds(now, true, twins)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
-  expect(events).toMatchObject([{ reason: '2 members of the ring are called twin' }])
+  expect(events).toMatchObject([{ reason: '2 ring members are named twin' }])
 })
 
 test('autoReplace removes a node in time though one that died earlier is kept', () => {

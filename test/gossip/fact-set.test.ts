@@ -196,10 +196,10 @@ describe('publishing', () => {
   })
 
   test.each([
-    ['an empty key', '', bytes, 'the key of a fact has 1 to 64 bytes, not 0'],
-    ['a long key', 'ä'.repeat(33), bytes, 'the key of a fact has 1 to 64 bytes, not 66'],
+    ['an empty key', '', bytes, 'a metadata key must have 1 to 64 bytes, not 0'],
+    ['a long key', 'ä'.repeat(33), bytes, 'a metadata key must have 1 to 64 bytes, not 66'],
     ['a large value', 'a', new Uint8Array(32769), 'at most 32768 bytes, not 32769'],
-    ['more than the quota', 'a', new Uint8Array(1008), 'would take 1025 bytes, its quota is 1024'],
+    ['more than the quota', 'a', new Uint8Array(1008), 'would take 1025 bytes; its quota is 1024'],
   ])('refuses %s and says why', (_, key, value, reason) => {
     const { keeper, members, outbox } = reader()
     keeper.publish(key, value)

@@ -85,7 +85,7 @@ test('who is not known, or oneself, cannot be banned, and the refusal says why (
   world.tell(self, { kind: 'ban', hostId: unknown, as: 'removed' })
   world.tell(self, { kind: 'ban', hostId: self.hostId, as: 'removed' })
   const reasons = tales(world, 'command.refused').map(({ event }) => event.reason)
-  expect(reasons).toEqual(['no such host id is known', 'a node cannot ban itself'])
+  expect(reasons).toEqual(['unknown host ID', 'a node cannot ban itself'])
   world.run(3000)
   expect(whole(world)).toBe(true)
 })
@@ -100,7 +100,7 @@ test('who was removed cannot be replaced: the stronger ban stays, and it is said
   ban('replaced')
   ban('removed')
   const reasons = tales(world, 'command.refused').map(({ event }) => event.reason)
-  expect(reasons).toEqual(['it is removed already', 'it is removed already'])
+  expect(reasons).toEqual(['it is already removed', 'it is already removed'])
   expect(seen(world, other, victim)).toBe('removed')
 })
 

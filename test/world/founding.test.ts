@@ -91,7 +91,7 @@ describe('founding', () => {
     settle(world, hosts, ({ members }) => members.length === 3)
     world.tell(nth(hosts, 1), { kind: 'found' })
     expect(tales(world, 'command.refused').map(({ event }) => event.reason)).toEqual([
-      'this node belongs to a cluster already',
+      'this node already belongs to a ring',
     ])
   })
 

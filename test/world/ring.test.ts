@@ -397,7 +397,7 @@ describe('who a node says that it is', () => {
     world.run(20_000)
     const told = tales(world, 'ring.refused').map(({ by, event }) => `${by}: ${event.reason}`)
     expect([...new Set(told)].sort()).toEqual([
-      'n4: 0 members of the ring are called n9',
+      'n4: 0 ring members are named n9',
       `n5: ${describeReason({ code: 'replace.wrong-location', node: 'n3', dc: 'dc1', rack: 'rack1', by: 'n5', byDc: 'dc1', byRack: 'other' })}`,
     ])
     expect(hosts.slice(0, 2).map(epochOf)).toEqual([1, 1])

@@ -32,7 +32,7 @@ export const QUIET: Readiness = {
     {
       code: 'locks.quiet',
       message:
-        'It votes on locks again in some seconds: it first hears whether its disk is an old copy.',
+        'Not voting on locks for a few seconds after a restart, until peers confirm that the local disk is not stale.',
     },
   ],
 }
@@ -67,13 +67,13 @@ function reasonsOf({ stopping, view, seeds, joined, banned }: Circumstances): re
 /** Why a seed has not led this agent to a peer. A seed with neither addresses nor a problem is this agent itself. */
 function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): readonly Reason[] {
   if (problem !== undefined && addresses.length === 0) {
-    return [{ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}; it is tried again.` }]
+    return [{ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}; retrying.` }]
   }
   return addresses.flatMap((address) => {
     const known = view.seeds.find((one) => one.address === address)
     const place = address === seed ? address : `${seed} at ${address}`
     if (known?.state === 'foreign') {
-      const message = `Seed ${place} belongs to another cluster than ${view.cluster}.`
+      const message = `Seed ${place} does not belong to the cluster ${view.cluster}.`
       return [{ code: 'seed.foreign', message }]
     }
     const does = describeSilentSeed(known ?? { address })

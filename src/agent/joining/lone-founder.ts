@@ -30,7 +30,7 @@ const LISTENING: Millis = 1500
 const FOLDERS = 1000
 
 const STILL_CALLED =
-  'Agents that have this address in their --seeds or --join call it also after that: start them without it, or give this agent another port'
+  'Agents with this address in --seeds or --join will keep contacting it: restart them without it, or give this agent another port'
 
 /**
  * @param shield undefined where the agent has no keys
@@ -49,7 +49,7 @@ export async function checkFounder(
   if (replace !== '')
     throw new OperatorError(
       'new.replace',
-      `--new founds a ring, and nobody is in it whom --replace ${replace} could replace.`,
+      `--new bootstraps an empty ring, so there is no member for --replace ${replace} to replace.`,
       [join],
     )
   // Nobody knows an agent by a port that it was just given.
@@ -69,13 +69,13 @@ export async function checkFounder(
   const again = (sign: string, steps: readonly AdvisedStep[]): OperatorError =>
     new OperatorError(
       'new.again',
-      `This host, ${address}, belongs to a cluster already, as ${sign}: --new would found a second ring.`,
+      `This host, ${address}, already belongs to a cluster, as ${sign}: --new would bootstrap a second ring.`,
       steps,
     )
   if (shown !== undefined) {
     const paths = formers.map(({ path }) => shellWord(path)).join(', ')
-    const away = paths && `, and move ${paths} out of its folder`
-    const other = `If this is to be another cluster, first remove the node of this host from that one${away}`
+    const away = paths && `, and move ${paths} out of its parent directory`
+    const other = `To create a separate cluster, first remove this host's node from the existing one${away}`
     throw again(
       `the agent at ${shown} shows`,
       advise(join, other, ...(isThere ? [STILL_CALLED] : [])).steps,
@@ -86,10 +86,13 @@ export async function checkFounder(
     if (former.witness.others !== undefined)
       throw again(`its old data directory ${former.path} shows`, steps)
     // Releases that did not write down the others founded a ring beside such a directory.
-    warn(`${former.path} is an old data directory of this host: --new founds another ring`, steps)
+    warn(
+      `${former.path} is an old data directory of this host: --new bootstraps a separate ring`,
+      steps,
+    )
   }
   if (called !== undefined)
-    throw again('a member that has just ended shows', [
+    throw again('a message from a member that has just stopped shows', [
       { do: 'mend', how: 'Start another agent of that cluster first' },
       join,
     ])
@@ -102,10 +105,10 @@ function backTo({ path, witness }: Former, configuration: Configuration): readon
   const [first = 'another host'] = others
   const joined = comeBack({ ...configuration, keyring }, { others })
   return advise(
-    `Start this agent again with --data-dir ${shellWord(path)}, and without --new: nothing is lost by that`,
-    `If that directory is of no more use, first start the agent at ${first}`,
+    `Restart this agent with --data-dir ${shellWord(path)} and without --new, which loses no data`,
+    `If that directory is no longer usable, first start the agent at ${first}`,
     joined,
-    'If this is to be another cluster, move that directory out of its folder first',
+    'To create a separate cluster, first move that directory out of its parent directory',
   ).steps
 }
 

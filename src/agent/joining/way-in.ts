@@ -52,14 +52,14 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
   if (isFirst && (code !== undefined || given.seeds.length > 0))
     throw new OperatorError(
       'new.join',
-      'An agent was given --new together with --join or --seeds.',
+      '--new cannot be combined with --join or --seeds.',
       'Give --new only to the first host of a cluster, and --join to all others.',
     )
   if (code !== undefined && isGiven(origins, 'cluster') && given.cluster !== code.cluster)
     throw new OperatorError(
       'join.cluster',
-      `The code is for the cluster ${code.cluster}, and --cluster says ${given.cluster}.`,
-      'Leave --cluster out: the code has the name.',
+      `The join code is for the cluster ${code.cluster}, but --cluster is ${given.cluster}.`,
+      'Omit --cluster: the join code contains the cluster name.',
     )
   const witness = await readWitness(dataDir)
   const kept = isGiven(origins, 'cluster') ? undefined : witness?.cluster
@@ -118,7 +118,7 @@ export async function keepKey(
   made(file)
   if (isLostAlone)
     warn(
-      `There is no keyring ${file} any more: this agent has made a new key, and earlier codes have ended.`,
+      `The keyring ${file} is missing. This agent has generated a new key, so earlier join codes are no longer valid.`,
     )
   return configuration
 }
@@ -129,8 +129,8 @@ async function checkOwner({ ephemeral, keyring, dataDir }: Configuration): Promi
   if ((await readWitness(dataDir)) === undefined) return
   throw new OperatorError(
     'ephemeral.directory',
-    `The data directory ${dataDir} is that of another node, which would take the key of this agent for its own.`,
-    'Give this agent a --data-dir of its own: it keeps only its key there.',
+    `The data directory ${dataDir} belongs to another node, which would mistake this agent's key for its own.`,
+    'Give this agent its own --data-dir: it stores only its key there.',
   )
 }
 
@@ -139,7 +139,7 @@ function needsKeys(encryption: Configuration['encryption']): boolean {
 }
 
 function unencrypted(file: string): string {
-  return `There is no keyring ${file}, so this agent does not encrypt. If its cluster has keys, put the keyring there, and start it again.`
+  return `There is no keyring ${file}, so this agent does not encrypt. If its cluster has keys, put the keyring there and restart the agent.`
 }
 
 /**
@@ -157,15 +157,15 @@ export function checkKeys(
   if (witness.others?.length !== 0)
     throw new OperatorError(
       'keyring.missing',
-      `There is no keyring ${file}, and the other members do not hear this node without it.`,
-      'Start this agent with --join CODE, which has the key: `murmur cluster code` shows the CODE on another host.',
+      `There is no keyring ${file}, and the other members reject this node's messages without it.`,
+      'Start this agent with --join CODE, which contains the key. Run `murmur cluster code` on another host to get the code.',
     )
   if (existsSync(file)) return
   if (!needsKeys(encryption)) return warn(unencrypted(file))
   throw new OperatorError(
     'keyring.missing',
     `There is no keyring ${file}, which --encryption ${encryption} needs.`,
-    'Put it back, or start this agent with --new, which makes a new key.',
+    'Restore it, or start this agent with --new to generate a new key.',
   )
 }
 
@@ -185,7 +185,7 @@ async function keepKeyOf(
     // Without a ring nothing shows whose key that is.
     if (own === null)
       warn(
-        `The keyring ${file} has a later key than the code, and stays as it is. If it is that of another cluster, ${withoutKeyring(configuration)}.`,
+        `The keyring ${file} has a newer key than the join code and was left unchanged. If it belongs to another cluster, ${withoutKeyring(configuration)}.`,
       )
     return
   }
@@ -195,14 +195,14 @@ async function keepKeyOf(
   if (own !== null && held === undefined && ring === undefined)
     throw new OperatorError(
       'join.early',
-      `There is no keyring ${file}, and the code is from before the ring was founded: it may be that of another one.`,
-      'Give a new code: `murmur cluster code` shows it on another host of the cluster.',
+      `There is no keyring ${file}, and the join code predates the bootstrap of the ring, so it may belong to another cluster.`,
+      'Run `murmur cluster code` on another host of the cluster, and use the new code.',
     )
   if (own !== null && (same !== undefined || isOther))
     throw new OperatorError(
       'join.other',
-      `The data directory ${dataDir} belongs to another cluster than the code.`,
-      'Leave --join out: the node stays in its cluster. A node of the other one needs a --data-dir of its own.',
+      `The data directory ${dataDir} and the join code belong to different clusters.`,
+      'Omit --join to keep the node in its cluster. To join the other cluster, use a separate --data-dir.',
     )
   await checkOwner(configuration)
   // The file of an operator may have the only copy of its keys.
@@ -210,7 +210,7 @@ async function keepKeyOf(
     const kept = `${file}.${same.mark}`
     await writeKeyring(kept, held)
     warn(
-      `The keyring ${file} was that of another cluster than the code. It has the key of the code now, and its former keys are in ${kept}.`,
+      `The keyring ${file} belonged to a different cluster than the join code. It now holds the key from the code; its previous keys are in ${kept}.`,
     )
   }
   // Another key under the same id is that of another cluster, and so are the keys beside it.
@@ -218,7 +218,7 @@ async function keepKeyOf(
   if (others.length >= MOST_KEYS)
     throw new OperatorError(
       'keyring.unwritable',
-      `The keyring ${file} has ${MOST_KEYS} keys, and so no room for that of the code.`,
+      `The keyring ${file} has ${MOST_KEYS} keys, the maximum, so the key from the join code cannot be added.`,
       'Delete the line of a key that no agent uses any more.',
     )
   await writeKeyring(file, { keys: [key, ...others], mode: held?.mode })
@@ -227,7 +227,7 @@ async function keepKeyOf(
 /** Only a keyring in a data directory that this agent holds is surely of no use to others. */
 function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): string {
   if (keyring !== ownKeyring(dataDir)) return 'give this agent another --keyring'
-  return ephemeral ? 'give this agent another --data-dir' : 'delete it, and start this agent again'
+  return ephemeral ? 'give this agent another --data-dir' : 'delete it and restart this agent'
 }
 
 /** Reads a code, or the file that holds one. */
@@ -236,7 +236,7 @@ async function codeIn(text: string): Promise<JoinCode> {
   if (code !== undefined) return code
   throw new OperatorError(
     'join.unreadable',
-    'The code in --join is not complete.',
+    'The join code in --join is incomplete.',
     'Copy it again: `murmur cluster code` shows it on any host of the cluster.',
   )
 }
@@ -249,8 +249,8 @@ async function contentOf(path: string): Promise<string> {
   } catch (error) {
     throw new OperatorError(
       'join.unreadable',
-      `--join is neither a code nor a file that can be read (${errorCodes(error)[0] ?? 'no text'}).`,
-      'Give what `murmur cluster code` shows on any host of the cluster, or a file with that.',
+      `--join is neither a join code nor a readable file (${errorCodes(error)[0] ?? 'no text'}).`,
+      'Pass the output of `murmur cluster code` from any host of the cluster, or a file that contains it.',
     )
   }
 }

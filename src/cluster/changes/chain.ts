@@ -224,7 +224,7 @@ export class Chain {
 
   /** An operator asks for a change, or cancels one: see `Requests.request`. */
   intend(wish: RingChange, time: number, now: Millis): Requested {
-    if (this.current === undefined) return { why: 'this node belongs to no cluster yet' }
+    if (this.current === undefined) return { why: 'this node has not joined a ring yet' }
     const requested = this.requests.request(wish, this.current, time, now)
     this.dirty ||= 'intents' in requested
     return requested
@@ -245,7 +245,7 @@ export class Chain {
   served(epoch: number | null): string | undefined {
     this.dirty = true
     // An old copy of the disk has forgotten the epoch that the store served by before.
-    if (!this.trusted) return 'this node does not know yet whether its disk is its last'
+    if (!this.trusted) return 'this node has not yet confirmed that its disk is not stale'
     return this.copies.serve(epoch, this.log.epoch)
   }
 
@@ -352,7 +352,7 @@ export class Chain {
   private readable(body: ChainBody): ChainBody {
     if (body.kind !== 'promise' || body.accepted === null) return body
     if (!isUnreadable(body.accepted.value)) return body
-    const reason = 'no program can read the record that was chosen: another takes its place'
+    const reason = 'the chosen record cannot be decoded by any version, so another one is proposed'
     this.learner.sayUnreadable(this.log.epoch + 1, reason)
     return { ...body, accepted: null }
   }

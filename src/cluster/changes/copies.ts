@@ -208,10 +208,10 @@ export class MovedRows {
    */
   serve(epoch: number | null, held: number): string | undefined {
     const { value, told } = this.served
-    if (epoch !== null && epoch > held) return `this node is at epoch ${held} itself`
+    if (epoch !== null && epoch > held) return `this node is only at epoch ${held}`
     // Without a reported epoch, barriers have already counted this node at `held`.
     if (epoch !== null && epoch < held && value === null)
-      return `the ring is at epoch ${held} by now`
+      return `the ring has advanced to epoch ${held}`
     if (epoch === value || (epoch !== null && epoch < (value ?? 0))) {
       if (value === told) this.sayServed()
       return undefined
@@ -264,8 +264,8 @@ export class MovedRows {
 
   /** What in the record itself stands in the way. */
   private obstacle(record: RingRecord, sure: boolean): string | null {
-    if (!sure) return 'this node to be sure that it holds the newest record'
-    if (record.moves.length > 0) return 'the movements that are under way'
+    if (!sure) return 'this node to confirm that it has the latest record'
+    if (record.moves.length > 0) return 'the range movements in progress'
     return memberOf(record, this.self)?.state === 'normal' ? null : 'this node to be a full member'
   }
 

@@ -221,7 +221,7 @@ export class JoinRule {
     if (old?.state === 'joining') {
       if (peers.identity(old.hostId) === undefined && this.isMeeting(sight.now)) return undefined
       const how = 'Stop it first, or start this node without --replace'
-      const reason = `${old.name} is joining, and alive`
+      const reason = `${old.name} is still joining and is up`
       this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
       return undefined
     }
@@ -232,8 +232,8 @@ export class JoinRule {
     const dead = called.filter(({ hostId }) => !peers.isPresent(hostId))
     const ids = dead.map(({ hostId }) => `\`--replace ${hostId}\``).join(' or ')
     const named = ids === '' ? '--replace and one of the names in `murmur status`' : ids
-    const how = `Start it with ${named}, or without --replace: it then joins as a further node`
-    const reason = `${called.length} members of the ring are called ${this.replaces}`
+    const how = `Start it with ${named}, or without --replace to join as an additional node`
+    const reason = `${called.length} ring members are named ${this.replaces}`
     this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
     return undefined
   }
@@ -293,8 +293,8 @@ export class JoinRule {
     if (seen?.kind !== 'refused') return undefined
     const isBack = wish.kind === 'replace' && peers.isPresent(wish.hostId)
     if (!isBack) return { reason: seen.why, steps: seen.steps }
-    const how = 'Start it again without --replace, and it joins as a further node'
-    const reason = `${nameIn(named.record, wish.hostId)} is up, and keeps its place`
+    const how = 'Restart it without --replace to join as an additional node'
+    const reason = `${nameIn(named.record, wish.hostId)} is up and cannot be replaced`
     return { reason, steps: [{ do: 'mend', how }] }
   }
 
@@ -310,16 +310,17 @@ export class JoinRule {
     const theirs = keeping(peers.keeps(first.hostId))
     return {
       reason: `this node keeps ${keeping(own)} beside it, and members of the ring ${theirs}: ${names}`,
-      steps: [{ do: 'mend', how: 'Start it again with the same settings as the members' }],
+      steps: [{ do: 'mend', how: 'Restart it with the same storage settings as the members' }],
     }
   }
 
   /** A failing disk may work again, and then its node joins. An old copy stays one. */
   private refuseOldCopy(name: string): void {
-    const reason = 'its data directory is an old copy, with which a node never votes'
+    const reason =
+      'its data directory is stale (restored from an earlier copy), so it can never vote'
     if (this.settings.replaces === '')
       return this.refuse('join', { reason, steps: joiningAnew(name) })
-    const how = 'Start it again with the same settings, and with an empty data directory'
+    const how = 'Restart it with the same settings and an empty data directory'
     this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
   }
 

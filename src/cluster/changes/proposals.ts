@@ -320,7 +320,7 @@ export class Proposals {
       return `${nameIn(record, unconfirmed)} has not been seen down for long enough yet`
     const who = newcomerIn(wish)
     if (who === undefined) return undefined
-    if (peers.lostAt(who.hostId) !== undefined) return `${who.name} is gone, and kept nothing`
+    if (peers.lostAt(who.hostId) !== undefined) return `${who.name} was ephemeral and has stopped`
     const holder = record.members.find(
       ({ hostId }) =>
         hostId !== who.hostId && peers.address(hostId) === who.address && peers.isPresent(hostId),
@@ -347,7 +347,7 @@ export class Proposals {
     const isOther = (other: Newcomer | undefined): boolean =>
       other !== undefined && other.hostId !== who.hostId && other.address === who.address
     if (intents.some((each) => isOther(newcomerIn(each.wish))))
-      return `two nodes want to come in at ${who.address}: one of them is gone`
+      return `two nodes have requested to join at ${who.address}; one of them is no longer running`
     const removed = intents.flatMap((each) =>
       each.wish.kind === 'leave' ? each.wish.hostId : givenUpBy(each.wish),
     )
@@ -355,7 +355,7 @@ export class Proposals {
       ({ hostId, state }) =>
         state === 'normal' && peers.lostAt(hostId) !== undefined && !removed.includes(hostId),
     )
-    return left && `${who.name} waits for the removal of ${left.name}, which kept nothing`
+    return left && `${who.name} waits for the removal of ${left.name}, a dead ephemeral member`
   }
 
   /** Voters propose one after the other, the first once a majority agrees and gossip is quiet. */
@@ -461,8 +461,8 @@ export class Proposals {
   private takeFewer(taken: readonly DecidedRequest[], { intents }: Inputs): void {
     const ids = taken.map(({ intent }) => intent.id)
     if (intents.length > 1) return this.halve(ids)
-    const why = 'the record of the ring has no room for it'
-    const advice = advise('Drop keyspaces or reset settings that nobody needs')
+    const why = 'it would exceed the size limit of the ring record'
+    const advice = advise('Drop unused keyspaces or reset unused settings')
     this.stranded = [...this.stranded, ...ids.map((id) => ({ id, why, missing: [], ...advice }))]
     this.only = null
   }
@@ -544,9 +544,10 @@ export class Proposals {
     now: Millis,
   ): string | undefined {
     const mine = planned(current, inputs)
-    if (mine.kind === 'nothing') return 'nothing follows from its inputs'
+    if (mine.kind === 'nothing') return "the proposal's inputs produce no change on this voter"
     const made = encodeRecord(mine.record)
-    if (made?.digest !== digestHex(value)) return 'another record follows from its inputs'
+    if (made?.digest !== digestHex(value))
+      return "the proposal's inputs produce a different record on this voter"
     const { requests, peers } = this.parts
     const { record } = heldNamedNow(current, peers)
     for (const intent of contestable(inputs.intents, mine)) {
@@ -637,7 +638,7 @@ function contestable(intents: readonly Intent[], plan: Planned): readonly Intent
 
 /** Movements whose acknowledgements fit into no proposal. */
 function unending(moves: readonly Move[]): readonly Blocked[] {
-  const why = 'the record of the ring has no room for the answers of its nodes'
+  const why = 'the acknowledgements of its nodes exceed the size limit of a proposal'
   return moves.map(({ id }) => {
     return { id, why, missing: [], ...advise(command('to undo it', 'cancel', id)) }
   })
@@ -771,7 +772,7 @@ export class Proposer {
         return isToQuestion ? this.refused(attempt, from, body.reason) : undefined
       case 'bound':
         if (isToQuestion && sameBallot(body.by, attempt.ballot)) this.agreed(attempt, from)
-        else if (isOurs || isToQuestion) return this.lose('another ballot came before it')
+        else if (isOurs || isToQuestion) return this.lose('it was preempted by a higher ballot')
         return undefined
       default:
         return undefined
@@ -844,7 +845,7 @@ export class Proposer {
     const [objection] = refusals.values()
     if (stage === 'asks' && objection !== undefined) return this.lose(objection, true)
     const answers = { hears: promises, asks: agreeing, accepts }[stage].size
-    return this.lose(`${answers} of ${voters.length} voters answered in time`)
+    return this.lose(`${answers} of ${voters.length} voters responded before the timeout`)
   }
 
   private lose(reason: string, isOpposed = false): BallotOutcome {

@@ -84,15 +84,15 @@ function problemWith(record: RingRecord, survivors: readonly HostId[]): Recovery
   const there = owners.filter(({ hostId }) => survivors.includes(hostId))
   if (there.length === 0 || there.length < new Set(survivors).size) {
     const names = owners.map(({ name }) => name).join(', ')
-    return refused('a survivor must be a member with tokens', `Name some of ${names}.`)
+    return refused('a survivor must be a member with tokens', `Choose from ${names}.`)
   }
   const voters = votersOf(record)
   const left = voters.filter(({ hostId }) => survivors.includes(hostId)).length
   if (left < majority(voters.length)) return undefined
   return refused(
-    `${left} of ${voters.length} voters are left, and ${majority(voters.length)} are enough`,
-    'Start them: the ring can change then, and `murmur doctor` says what to do about the others. Where it names some of ' +
-      'them as voter.mute, their disks are old copies: name only the newest node as survivor.',
+    `${left} of ${voters.length} voters survive, and ${majority(voters.length)} form a quorum, so no recovery is needed`,
+    'Start them, then run `murmur doctor` for advice on the others. If it reports some of ' +
+      'them as voter.mute, their disks are stale: name only the most recent node as the survivor.',
   )
 }
 
@@ -122,19 +122,19 @@ export function mayAdopt(
 ): Refusal | undefined {
   const again = 'Recover on the node with the highest epoch, and use its record.'
   if (own.digest === digest)
-    return refused('this node has that record already', 'Start the survivors once all have it.')
+    return refused('this node already has that record', 'Start the survivors once all have it.')
   // A recovery that was made on a node with too low an epoch gives way, as long as its ring has decided nothing.
   const isRedone = record.generation === own.record.generation && isMadeByRecovery(own.record)
   if (!isRedone && record.generation !== own.record.generation + 1)
     return refused(
-      `this node is of generation ${own.record.generation}, the record of ${record.generation}`,
+      `this node is at recovery generation ${own.record.generation}, but the record is at ${record.generation}`,
       again,
     )
   if (own.record.epoch >= record.epoch)
-    return refused(`this node holds epoch ${own.record.epoch} already`, again)
+    return refused(`this node is already at epoch ${own.record.epoch}`, again)
   const member = record.members.find(({ hostId }) => hostId === self)
   if (member !== undefined && member.state !== 'lost') return undefined
-  return refused('this node is none of its survivors', { do: 'join' })
+  return refused("this node is not among the record's survivors", { do: 'join' })
 }
 
 /** Whether an operator made this very record: see `recordWithout`. */

@@ -453,17 +453,19 @@ export function objectionTo(
       if (kept !== undefined) return `the removal of ${nameIn(record, kept)} was cancelled`
       const least = autoReplaceAfter * SECOND - CUT_SPREAD
       const fresh = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < least)
-      return fresh && `${nameIn(record, fresh)} has not been down for long enough here`
+      return (
+        fresh && `${nameIn(record, fresh)} has not been down long enough, as seen by this voter`
+      )
     }
     case 'rebalance':
       if (!autoRebalance) return 'autoRebalance is off'
-      return isWorthLevelling(record) ? undefined : 'the ring is even enough'
+      return isWorthLevelling(record) ? undefined : 'the ring is already balanced'
     case 'replaceVoters':
     case 'cancel':
       // Operators cancel what the voters asked for in their name.
       return undefined
     default:
-      return `nobody asked for it, and no policy would ${wish.kind}`
+      return `the request has no author, and no automatic policy requests ${wish.kind}`
   }
 }
 

@@ -138,9 +138,9 @@ export class FactKeeper {
   private problemOf(key: string, value: Uint8Array | null): string | undefined {
     const size = utf8Length(key)
     if (size < 1 || size > NAME_MAX)
-      return `the key of a fact has 1 to ${NAME_MAX} bytes, not ${size}`
+      return `a metadata key must have 1 to ${NAME_MAX} bytes, not ${size}`
     if ((value?.length ?? 0) <= VALUE_MAX) return undefined
-    return `the value of a fact has at most ${VALUE_MAX} bytes, not ${value?.length ?? 0}`
+    return `a metadata value must have at most ${VALUE_MAX} bytes, not ${value?.length ?? 0}`
   }
 
   /** Facts of programs and of the product itself each have a budget, so neither leaves the other no room. */
@@ -150,7 +150,7 @@ export class FactKeeper {
     const quota = isOwn ? ownQuota : this.quota
     const size = weigh(facts.filter((fact) => OWN_FACTS.has(fact.key) === isOwn))
     if (size <= quota) return undefined
-    return `the facts of this node would take ${size} bytes, its quota is ${quota}`
+    return `the metadata of this node would take ${size} bytes; its quota is ${quota}`
   }
 
   private say(row: RowNumber, key: string): void {

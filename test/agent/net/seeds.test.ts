@@ -232,11 +232,11 @@ test('every seed that is in the way is named with its reason, until somebody was
       { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not answer (3 tries).' },
       {
         code: 'seed.foreign',
-        message: 'Seed two.example:1 at 10.0.0.2:1 belongs to another cluster than blue.',
+        message: 'Seed two.example:1 at 10.0.0.2:1 does not belong to the cluster blue.',
       },
       {
         code: 'seed.unresolvable',
-        message: 'Seed gone.example:1: it cannot be resolved (ENOTFOUND); it is tried again.',
+        message: 'Seed gone.example:1: it cannot be resolved (ENOTFOUND); retrying.',
       },
     ],
   })
