@@ -96,7 +96,7 @@ test('a keyspace that the ring does not have is refused, with the nearest name',
   agent.command({ kind: 'intend', wish: { kind: 'create', name: 'orders', replication } })
   await until(() => agent.node.status(agent.now()).epoch === 2)
   expect(agent.ownersOf('a', 'orders').map(({ name }) => name)).toEqual(['a'])
-  expect(() => agent.ownersOf('a', 'order')).toThrow(/no keyspace "order": did you mean orders/)
+  expect(() => agent.ownersOf('a', 'order')).toThrow(/"order".* orders\?/)
 })
 
 test('a program reads settings of its own cluster, and hears when they change', async () => {
@@ -120,7 +120,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   await expect(runAgent(plain)).rejects.toThrow('runAgent(configurationOf({ ... }))')
   const agent = await start('a', { expect: 1 })
   await expect(agent.lead('a', undefined as never)).rejects.toThrow('The run is a function')
-  await expect(agent.lock(17 as never)).rejects.toThrow('text, not the number 17')
+  await expect(agent.lock(17 as never)).rejects.toThrow('the number 17')
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   agent.on('member.dwon' as never, () => undefined)
   agent.on('member.up', undefined as never)()
@@ -130,7 +130,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   expect(said).toEqual([
     expect.stringContaining('did you mean member.down?'),
     expect.stringContaining('A listener is a function, not undefined.'),
-    expect.stringContaining('A key is text or bytes, not the number 17.'),
+    expect.stringMatching(/key.*the number 17/),
   ])
 })
 

@@ -66,7 +66,10 @@ test('whoever asks hears what is wrong with the functions of its own program', a
   const agent = await start('a', { expect: 1 })
   const silent = await agent.share('silent', { parts: 1, answer: () => undefined as never })
   const ask = silent.ask('lobby', new Uint8Array())
-  await expect(ask).rejects.toThrow('`answer` gave undefined in place of bytes')
+  await expect(ask).rejects.toMatchObject({
+    code: 'share.failed',
+    message: expect.stringMatching(/`answer`.* undefined/),
+  })
   const broken = await agent.share('broken', {
     parts: 1,
     start: () => Promise.reject(new Error('no disk')),
@@ -74,7 +77,7 @@ test('whoever asks hears what is wrong with the functions of its own program', a
   const late = broken.ask('lobby', new Uint8Array(), { wait: 500 })
   await expect(late).rejects.toMatchObject({
     code: 'share.late',
-    message: expect.stringContaining('`start` of part 0 failed: no disk.'),
+    message: expect.stringMatching(/`start`.* 0 .*no disk/),
   })
   await agent.stop('now')
   await expect(agent.share('late', { parts: 1 })).rejects.toMatchObject({ code: 'share.closed' })

@@ -71,7 +71,9 @@ async function elected(
     // Only an operator can change what is left. `lock` has waited for some seconds before it said so, so this loop does
     // not spin. `Ringless` tells of a missing ring.
     if (error.code !== 'lock.ring')
-      locks.host.warn(`${error.message} ${error.next} Until then nobody can lead ${name}.`)
+      locks.host.warn(
+        `${error.message} ${error.next} Until then, no leader can be elected for ${name}.`,
+      )
     return 'again'
   }
 }

@@ -2,6 +2,7 @@
  * Why a lock is not to be had, or no longer held: for the program that asked, with the next step.
  * What an operator did wrong is an `OperatorError`; this is the ordinary course of things.
  */
+import { command, msg, setting, type MessageText } from '../../base/message.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
 import type { Holder } from '../../cluster/locks/lock.js'
 import { hasFeature } from '../../cluster/record/features.js'
@@ -22,20 +23,25 @@ export interface LockHolder {
 }
 
 const TROUBLES = {
-  'lock.held': [true, 'Wait for it, or ask again later.'],
-  'lock.majority': [true, 'Wait until more of its voters are back: `murmur doctor` names them.'],
+  'lock.held': [true, 'Wait for the lock, or try again later.'],
+  'lock.majority': [
+    true,
+    msg`Wait until a majority of the lock voters is reachable. ${command('doctor')} shows which are
+      down.`,
+  ],
   'lock.ring': [
     false,
-    'Run `murmur cluster found` once, or start the first agent of a cluster with --new.',
+    msg`Run ${command('cluster bootstrap')} once, or start the first agent of the cluster with
+      ${setting('new')}.`,
   ],
   'lock.level': [
     false,
-    'Restart all agents with this release, then run `murmur config upgrade` once.',
+    msg`Upgrade all agents to this version, then run ${command('config upgrade')} once.`,
   ],
-  'lock.name': [false, 'Give a name of 1 to 255 bytes of printable text.'],
-  'lock.full': [true, 'Release some, or ask another agent.'],
-  'lock.lost': [true, 'End the work that needs the lock, then ask for the lock again.'],
-  'lock.closed': [false, 'End the work that needs the lock.'],
+  'lock.name': [false, 'Use a name of 1 to 255 bytes of printable text.'],
+  'lock.full': [true, 'Release some locks, or use another agent.'],
+  'lock.lost': [true, 'Stop the work that needs the lock, then acquire the lock again.'],
+  'lock.closed': [false, 'Stop the work that needs the lock.'],
 } as const satisfies AdviceByCode<string>
 
 /** Stable, for programs. */
@@ -57,7 +63,12 @@ export class LockError extends AdvisedError<LockTrouble> {
   /** Who has the lock, where that is why it is not granted; null where it is not, or is not known. */
   readonly holder: LockHolder | null
 
-  constructor(code: LockTrouble, message: string, holder: LockHolder | null = null, next?: string) {
+  constructor(
+    code: LockTrouble,
+    message: MessageText,
+    holder: LockHolder | null = null,
+    next?: MessageText,
+  ) {
     super(code, message, TROUBLES, undefined, next)
     this.holder = holder
   }
@@ -96,9 +107,9 @@ export function unansweredOf(why: Of<'lock.unanswered'>['why'], ring: RingSight)
 export function lossOf({ name, why }: Of<'lock.lost'>): LockError {
   const reason =
     why === 'anew'
-      ? 'all locks were reset, because most of their voters were given up'
-      : 'too few of its voters heard this agent in time'
-  return new LockError('lock.lost', `The lock ${name} is lost: ${reason}.`)
+      ? 'the lock state was reset, or this agent stopped or rejoined as a new node'
+      : 'this agent could not renew its lease with a majority of the lock voters in time'
+  return new LockError('lock.lost', `The lock ${name} was lost: ${reason}.`)
 }
 
 /** The holder as people know it. */
@@ -118,8 +129,13 @@ function byWhom(holder: LockHolder | null): string {
 function tooFew(ring: RingSight): LockError {
   const resting = ring.resting?.()
   return resting === undefined
-    ? new LockError('lock.majority', 'Too few voters of the locks answer.')
-    : new LockError('lock.majority', `No lock yet: ${resting.what}.`, null, resting.next)
+    ? new LockError('lock.majority', 'No majority of the lock voters is responding.')
+    : new LockError(
+        'lock.majority',
+        msg`Locks are not available yet: ${resting.what}.`,
+        null,
+        resting.next,
+      )
 }
 
 function withoutVoters(ring: RingSight): LockError {
@@ -127,10 +143,15 @@ function withoutVoters(ring: RingSight): LockError {
   if (record === undefined) {
     const outside = ring.outside()
     return outside === undefined
-      ? new LockError('lock.ring', 'This agent belongs to no ring, and only a ring has locks.')
-      : new LockError('lock.ring', `No locks here yet: ${outside.what}.`, null, outside.next)
+      ? new LockError('lock.ring', 'Locks need a ring, and this agent has not joined one.')
+      : new LockError(
+          'lock.ring',
+          msg`Locks are not available on this agent yet: ${outside.what}.`,
+          null,
+          outside.next,
+        )
   }
-  return hasFeature(record.features, 'locks')
-    ? tooFew(ring)
-    : new LockError('lock.level', 'The ring still works as an earlier release does, without locks.')
+  if (hasFeature(record.features, 'locks')) return tooFew(ring)
+  const message = `The cluster is at feature level ${record.features}, which does not support locks.`
+  return new LockError('lock.level', message)
 }

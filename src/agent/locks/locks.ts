@@ -168,7 +168,7 @@ export class AgentLocks {
     if (this.ended !== undefined) throw this.ended
     const { wait, signal, note = '' } = options
     if (wait !== undefined && !(wait >= 0))
-      throw new RangeError(`wait: ${wait} is no time, give milliseconds from 0 on`)
+      throw new RangeError(`wait must be 0 or more milliseconds, not ${wait}`)
     signal?.throwIfAborted()
     const claim = { claim: ++this.claims, name, note: fittingNote(note) }
     const caller = {
@@ -293,7 +293,7 @@ export class AgentLocks {
   private acquire(claims: readonly LockClaim[]): void {
     const reason = this.host.command({ kind: 'lock.acquire', claims })
     if (reason === undefined) return
-    const refusal = new LockError('lock.full', `No more locks can be asked for: ${reason}.`)
+    const refusal = new LockError('lock.full', `The lock request was rejected: ${reason}.`)
     for (const { claim } of claims) {
       const caller = this.callers.get(claim)
       if (caller !== undefined) giveUp(caller, refusal)
@@ -366,7 +366,7 @@ export class AgentLocks {
   /** Nothing is granted any more, and nothing is held. */
   private refuse(): void {
     if (this.ended !== undefined) return
-    const ended = new LockError('lock.closed', 'This agent stops.')
+    const ended = new LockError('lock.closed', 'The agent is shutting down.')
     this.ended = ended
     for (const caller of this.callers.values()) if (caller.isWaiting) giveUp(caller, ended)
     for (const lock of this.held) lock.abort(() => ended)
@@ -410,7 +410,7 @@ class Granted implements GrantedLock {
 
   async release(): Promise<void> {
     if (this.releasing === undefined) {
-      this.abort(() => new LockError('lock.closed', `The lock ${this.name} was given back.`))
+      this.abort(() => new LockError('lock.closed', `The lock ${this.name} was released.`))
       this.lostAt = -Infinity
       this.releasing = within(this.gone.promise, RETURN_WAIT)
       this.giveBack()
@@ -435,7 +435,10 @@ function giveUp(caller: Caller, reason: unknown): void {
 }
 
 function unanswered(name: string): LockError {
-  return new LockError('lock.majority', `No voter has answered yet for the lock ${name}.`)
+  return new LockError(
+    'lock.majority',
+    `The lock voters have not yet responded to the request for ${name}.`,
+  )
 }
 
 function none(query: number): Unanswered {
@@ -445,9 +448,9 @@ function none(query: number): Unanswered {
 /** @throws {LockError} lock.name, with a sentence that does not repeat it */
 export function checkName(name: string): void {
   if (typeof name !== 'string')
-    throw new TypeError(`The name of a lock is text, not ${described(name)}`)
+    throw new TypeError(`A lock name must be a string, not ${described(name)}`)
   const problem = nameProblem(name)
-  if (problem !== undefined) throw new LockError('lock.name', `It cannot be: ${problem}.`)
+  if (problem !== undefined) throw new LockError('lock.name', `Invalid name: ${problem}.`)
 }
 
 /** Controls, separators of lines and half characters: they would forge rows of a table. */

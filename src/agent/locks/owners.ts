@@ -57,7 +57,7 @@ export class Owners {
     if (typeof key.length !== 'number')
       mistaken(
         'key',
-        `A key is text or bytes, not ${described(key)}. All such keys have one owner.`,
+        `A key must be a string or a Uint8Array, not ${described(key)}. All such keys map to the same owner.`,
       )
     const { ring, nodes, usual, troubled } = this.look()
     const rank = ({ hostId, liveness }: ProgramNode): number =>
@@ -95,8 +95,8 @@ export class Owners {
     if (names.length > 0) {
       const near = nearest(name, names)
       const meant =
-        near === undefined ? `the ring has ${names.join(', ')}` : `did you mean ${near}?`
-      throw new RangeError(`there is no keyspace ${JSON.stringify(name)}: ${meant}`)
+        near === undefined ? `the keyspaces are ${names.join(', ')}` : `did you mean ${near}?`
+      throw new RangeError(`unknown keyspace ${JSON.stringify(name)}: ${meant}`)
     }
     return usualIn(ring, name)
   }

@@ -47,7 +47,7 @@ export type ShareReply =
   /** The owner lost the part while it answered, and may have carried out the question. */
   | { readonly kind: 'unsure' }
 
-/** How `unsure` is written: earlier releases know it only as a failure, and show these words. */
+/** The wire form of `unsure`. Peers compare this text, so it must never be reworded. */
 const LOST = 'it lost the part meanwhile, and may have done what was asked.'
 
 export function shareAskBytes(ask: ShareAsk): Uint8Array {

@@ -1,19 +1,20 @@
 /** Why a group cannot be shared, or an ask was not answered: for the program, with the next step. */
+import { msg, setting } from '../../base/message.js'
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
 const TROUBLES = {
-  'share.parts': [false, 'Give the same number of parts in all programs of the group.'],
-  'share.name': [false, 'Give a name of 1 to 64 bytes of printable text.'],
-  'share.twice': [false, 'Use what the first call returned, or close it first.'],
-  'share.full': [false, 'Take part in fewer groups, or raise --fact-quota.'],
-  'share.late': [true, 'Ask again: parts of an owner that died go on elsewhere soon.'],
+  'share.parts': [false, 'Set `parts` to the same number in every instance of the group.'],
+  'share.name': [false, 'Use a name of 1 to 64 bytes of printable text.'],
+  'share.twice': [false, 'Use the group that the first call returned, or close it first.'],
+  'share.full': [false, msg`Join fewer groups, or raise ${setting('maxMetadataBytes')}.`],
+  'share.late': [true, 'Try again. The shards of a failed owner soon move to another instance.'],
   'share.unsure': [
     true,
-    'Ask again if the question may be carried out twice; set `repeatable` for this.',
+    'Retry only if the request is safe to run twice. Set `repeatable` to retry automatically.',
   ],
-  'share.failed': [false, 'Correct the function `answer` of the owner.'],
-  'share.long': [false, 'Send less at a time.'],
-  'share.closed': [false, 'Call `agent.share` of a running agent to take part again.'],
+  'share.failed': [false, 'Fix the `answer` function of the shard owner.'],
+  'share.long': [false, 'Use a shorter key or a smaller payload.'],
+  'share.closed': [false, 'Call `agent.share` on a running agent to join the group again.'],
 } as const satisfies AdviceByCode<string>
 
 /** Stable, for programs. */

@@ -95,7 +95,7 @@ export interface GroupHost {
 /** Between two warnings of a group: many of its parts may fail for one reason. */
 const WARNINGS: Millis = 1000
 /** What comes of text, or of numbers of several bytes, in place of bytes. */
-const OTHERS = 'Another process gets other bytes in its place.'
+const OTHERS = 'A remote instance will receive different bytes.'
 
 export class SharedGroup implements Share {
   readonly group: string
@@ -151,9 +151,9 @@ export class SharedGroup implements Share {
 
   async ask(key: string, bytes: Uint8Array, options: AskOptions = {}): Promise<Uint8Array> {
     if (!(bytes instanceof Uint8Array))
-      mistaken('question', `A question is bytes, not ${described(bytes)}. ${OTHERS}`)
+      mistaken('question', `A request must be a Uint8Array, not ${described(bytes)}. ${OTHERS}`)
     if (bytes.length > ASK_MAX || Buffer.byteLength(key) > KEY_MAX) {
-      const message = `An ask has a key of at most ${KEY_MAX} bytes and at most ${ASK_MAX} others.`
+      const message = `The request is too large: the limits are ${KEY_MAX} bytes for the key and ${ASK_MAX} for the payload.`
       throw new ShareError('share.long', message)
     }
     const part = this.partOf(key)
@@ -165,7 +165,7 @@ export class SharedGroup implements Share {
       const ask = { group: this.group, key, patience, bytes }
       if (to !== this.host.hostId) return this.host.send(to, ask, timeout)
       const reply = await within(this.answer(ask, this.host.address), timeout)
-      if (reply === undefined) throw new RpcError('timeout', 'its `answer` has not ended in time')
+      if (reply === undefined) throw new RpcError('timeout', '`answer` did not return in time')
       return reply
     }
     try {
@@ -204,7 +204,9 @@ export class SharedGroup implements Share {
   }
 
   async close(): Promise<void> {
-    await this.end(new ShareError('share.closed', `This program has left ${this.group}.`))
+    await this.end(
+      new ShareError('share.closed', `This instance has left the group ${this.group}.`),
+    )
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -230,14 +232,20 @@ export class SharedGroup implements Share {
   ): Promise<ShareReply> {
     try {
       if (this.options.answer === undefined)
-        return { kind: 'failed', why: 'it was started without `answer`' }
+        return { kind: 'failed', why: 'it joined the group without an `answer` function' }
       const bytes = await this.options.answer(part, key, asked, from)
       if (typeof bytes !== 'string' && !ArrayBuffer.isView(bytes))
-        return { kind: 'failed', why: `\`answer\` gave ${described(bytes)} in place of bytes` }
+        return {
+          kind: 'failed',
+          why: `\`answer\` returned ${described(bytes)} instead of a Uint8Array`,
+        }
       if (!(bytes instanceof Uint8Array))
-        mistaken('answer', `An answer is bytes, not ${described(bytes)}. ${OTHERS}`)
+        mistaken('answer', `A response must be a Uint8Array, not ${described(bytes)}. ${OTHERS}`)
       if (bytes.length <= ASK_MAX) return { kind: 'answered', bytes }
-      return { kind: 'failed', why: `its answer has ${bytes.length} bytes, more than ${ASK_MAX}` }
+      return {
+        kind: 'failed',
+        why: `the response has ${bytes.length} bytes; the limit is ${ASK_MAX}`,
+      }
     } catch (error) {
       return { kind: 'failed', why: errorText(error) }
     }
@@ -251,7 +259,7 @@ export class SharedGroup implements Share {
     const now = monotonic()
     if (now - this.warnedAt < WARNINGS) return
     this.warnedAt = now
-    this.host.warn(`The group ${this.group}: ${text}`)
+    this.host.warn(`Shard group ${this.group}: ${text}`)
   }
 }
 
@@ -363,7 +371,7 @@ class Part {
       this.failure = undefined
       await this.serve(lock, signal)
       if (lock.left() > 0) await this.tried('stop', () => this.work.stop(this.number))
-      else this.work.warn(`part ${this.number} was lost before it could be stopped`)
+      else this.work.warn(`the lock of shard ${this.number} was lost before \`stop\` could run`)
     }
     await lock.release()
     // What is still being answered belongs to the time before: the part does not start again beside it.
@@ -377,7 +385,7 @@ class Part {
     } catch (error) {
       if (wish.aborted) return undefined
       const next = error instanceof LockError ? ` ${error.next}` : ''
-      this.work.warn(`a part waits for its lock: ${errorText(error)}${next}`)
+      this.work.warn(`a shard is waiting for its lock: ${errorText(error)}${next}`)
       await pause(RETRY, wish)
       return undefined
     }
@@ -403,7 +411,7 @@ class Part {
       await act()
       return true
     } catch (error) {
-      const why = `\`${what}\` of part ${this.number} failed: ${errorText(error)}`
+      const why = `\`${what}\` of shard ${this.number} failed: ${errorText(error)}`
       if (what === 'start') this.failure = `${why}.`
       this.work.warn(why)
       return false
@@ -456,7 +464,7 @@ export async function forward(
 ): Promise<Uint8Array> {
   const end = monotonic() + wait
   if (Number.isNaN(end)) {
-    mistaken('wait', `wait: ${wait} is no time. The ask goes on for ${WAIT} ms.`)
+    mistaken('wait', `wait must be a number of milliseconds, not ${wait}. Using ${WAIT} ms.`)
     return forward(to, { repeatable })
   }
   /** The owner that the last node named in place of itself. It is followed once, for two may name each other. */
@@ -464,7 +472,7 @@ export async function forward(
   let last = to.owner()
   for (let pause = FIRST_PAUSE; ; pause = Math.min(pause * 2, LONGEST_PAUSE)) {
     const left = end - monotonic()
-    if (left <= 0) throw new ShareError('share.late', `No owner answered within ${wait} ms.`)
+    if (left <= 0) throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
     const owner = to.owner()
     // A new one may not know of that yet, but soon does.
     if (owner !== last) pause = FIRST_PAUSE
@@ -475,11 +483,14 @@ export async function forward(
       host === undefined ? undefined : await sent(to.send(host, patience, left), repeatable)
     if (reply?.kind === 'answered') return reply.bytes
     if (reply?.kind === 'unsure') {
-      if (!repeatable) throw unsure('it lost the part')
+      if (!repeatable) throw unsure('the owner lost the shard')
       continue
     }
     if (reply?.kind === 'failed')
-      throw new ShareError('share.failed', `Its owner could not answer: ${reply.why}`)
+      throw new ShareError(
+        'share.failed',
+        `The shard owner could not handle the request: ${reply.why}`,
+      )
     const next = reply?.owner === host || reply?.owner === '' ? undefined : reply?.owner
     named = named === undefined ? next : undefined
     if (named === undefined) await to.pause(Math.min(pause, left))
@@ -495,7 +506,7 @@ async function sent(
     return await reply
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
-    if (error.trouble === 'closed') throw new ShareError('share.closed', 'This agent has stopped.')
+    if (error.trouble === 'closed') throw new ShareError('share.closed', 'The agent has stopped.')
     const isUnsure = error.trouble === 'broken' || error.trouble === 'timeout'
     if (!isUnsure || repeatable) return undefined
     throw unsure(error.message, error)
@@ -503,6 +514,6 @@ async function sent(
 }
 
 function unsure(why: string, cause?: unknown): ShareError {
-  const message = `The owner went silent (${why}): it may have carried out the question.`
+  const message = `The outcome of the request is unknown (${why}). The shard owner may have executed it.`
   return new ShareError('share.unsure', message, cause)
 }

@@ -72,7 +72,7 @@ export class Shares implements Pick<Service, 'answer'> {
     const { parts } = options
     check(group, parts)
     if (this.groups.has(group))
-      throw new ShareError('share.twice', `This program takes part in ${group} already.`)
+      throw new ShareError('share.twice', `This instance has already joined the group ${group}.`)
     const other = this.participants(group).find((each) => each.parts !== parts)
     if (other !== undefined) throw disagreement(group, parts, other.parts)
     const { host } = this
@@ -93,10 +93,11 @@ export class Shares implements Pick<Service, 'answer'> {
       void left.finally(() => this.leaving.delete(left))
     })
     this.groups.set(group, { sharing: { group, parts, since: this.host.time() }, shared })
-    const refused = this.groups.size > GROUPS_MAX ? `${GROUPS_MAX} are the most` : this.publish()
+    const refused =
+      this.groups.size > GROUPS_MAX ? `the limit is ${GROUPS_MAX} groups` : this.publish()
     if (refused !== undefined) {
       this.groups.delete(group)
-      throw new ShareError('share.full', `The group ${group} cannot be told to others: ${refused}.`)
+      throw new ShareError('share.full', `Cannot join the group ${group}: ${refused}.`)
     }
     this.lookSoon()
     return shared
@@ -117,7 +118,7 @@ export class Shares implements Pick<Service, 'answer'> {
 
   async answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array> {
     const ask = method === ASK ? readShareAsk(body) : undefined
-    if (ask === undefined) throw new Error(`${method} cannot be read`)
+    if (ask === undefined) throw new Error(`malformed ${method} request`)
     const held = this.groups.get(ask.group)
     // The asker takes this program for a participant, which it is no longer or not yet: it is to ask anew.
     if (held === undefined) return shareReplyBytes({ kind: 'elsewhere', owner: '' })
@@ -126,7 +127,7 @@ export class Shares implements Pick<Service, 'answer'> {
 
   private async send(to: HostId, ask: ShareAsk, timeout: number): Promise<ShareReply> {
     const reply = readShareReply(await this.host.rpc.ask(to, ASK, shareAskBytes(ask), { timeout }))
-    if (reply === undefined) throw new Error(`${to} answers what cannot be read`)
+    if (reply === undefined) throw new Error(`malformed response from ${to}`)
     return reply
   }
 
@@ -183,15 +184,15 @@ function check(group: string, parts: number): void {
   try {
     checkName(group)
   } catch (error) {
-    throw new ShareError('share.name', 'The name of the group is not valid.', error)
+    throw new ShareError('share.name', 'The group name is invalid.', error)
   }
   if (Buffer.byteLength(group) > NAME_MAX)
-    throw new ShareError('share.name', `The name of the group has more than ${NAME_MAX} bytes.`)
+    throw new ShareError('share.name', `The group name is longer than ${NAME_MAX} bytes.`)
   if (!isPartCount(parts))
-    throw new RangeError(`${parts} parts: give a power of two up to ${PARTS_MAX}`)
+    throw new RangeError(`parts must be a power of two up to ${PARTS_MAX}, not ${parts}`)
 }
 
 function disagreement(group: string, own: number, others: number): ShareError {
-  const message = `Others share ${group} in ${others} parts, and this program in ${own}.`
+  const message = `The group ${group} has ${others} shards on other instances, but ${own} on this one.`
   return new ShareError('share.parts', message)
 }

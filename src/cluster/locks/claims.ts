@@ -251,9 +251,9 @@ export class Claims {
 
   /** @returns why no lock can be asked for */
   acquire(claims: readonly LockClaim[], now: Millis): string | undefined {
-    if (this.ended) return 'this agent is about to stop'
+    if (this.ended) return 'the agent is shutting down'
     if (this.callers.size + claims.length > CALLERS_MAX)
-      return 'too many locks are held or asked for here'
+      return `this agent has reached its limit of ${CALLERS_MAX} held and requested locks`
     for (const { name } of claims) {
       const problem = nameProblem(name)
       if (problem !== undefined) return problem

@@ -171,7 +171,8 @@ export class Texts {
       return undefined
     }
     const writings = [...this.writings.values()].reduce((sum, { length }) => sum + length, 0)
-    if (this.readings.size + writings >= ASKED_MAX) return 'too many texts are asked for here'
+    if (this.readings.size + writings >= ASKED_MAX)
+      return `this agent has reached its limit of ${ASKED_MAX} concurrent register requests`
     if (command.kind === 'lock.write') this.write({ ...command }, now)
     else {
       const { seen, waits } = command

@@ -61,7 +61,7 @@ test('an agent without a ring says how to found one', async () => {
   const agent = await startAgent('alone')
   await expect(agent.lock('a', { wait: 0 })).rejects.toMatchObject({
     code: 'lock.ring',
-    next: expect.stringContaining('murmur cluster found'),
+    next: expect.stringContaining('murmur cluster bootstrap'),
   })
 })
 

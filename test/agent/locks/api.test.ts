@@ -113,7 +113,10 @@ test('a session holds many locks, and is told when the agent stops', async () =>
     body: { error: { code: 'session.unknown' } },
   })
   const stopping = agent.stop('drain')
-  expect(await stream.at(3)).toMatchObject({ event: 'lost', why: 'This agent stops.' })
+  expect(await stream.at(3)).toMatchObject({
+    event: 'lost',
+    why: expect.stringMatching(/shutting down/),
+  })
   stream.cut()
   await stopping
 })

@@ -272,16 +272,22 @@ test('a part that cannot start is given back, said why, and tried again', async 
   })
   await until(() => a.own.length === 1)
   expect(tries).toBe(2)
-  expect(town.warnings).toEqual(['The group rooms: `start` of part 0 failed: no room'])
+  expect(town.warnings).toEqual([expect.stringMatching(/rooms.*`start`.* 0 .*no room$/)])
 })
 
 test('a group has one number of parts: who comes later with another is refused', async () => {
   const town = new Town()
   const a = join(town, 'a', { parts: 2 })
-  expect(() => join(town, 'b', { parts: 4 })).toThrow(/Others share rooms in 2 parts, .* in 4\./)
+  expect(() => join(town, 'b', { parts: 4 })).toThrow(
+    expect.objectContaining({ code: 'share.parts', message: expect.stringMatching(/ 2 .* 4 /) }),
+  )
   expect(() => join(town, 'c', { parts: 3 })).toThrow(/power of two up to 4096/)
-  expect(() => town.share('a', 'rooms', { parts: 2 })).toThrow(/takes part in rooms already/)
-  expect(() => town.share('a', 'ro\noms', { parts: 2 })).toThrow(/name of the group/)
+  expect(() => town.share('a', 'rooms', { parts: 2 })).toThrow(
+    expect.objectContaining({ code: 'share.twice' }),
+  )
+  expect(() => town.share('a', 'ro\noms', { parts: 2 })).toThrow(
+    expect.objectContaining({ code: 'share.name' }),
+  )
   // Two that began at the same time, before either heard of the other.
   town.deaf = true
   const d = join(town, 'd', { parts: 4 })
@@ -299,8 +305,8 @@ test('a program hears that numbers of two bytes are no question and no answer, a
   const said = warnings.mock.calls.map(([text]) => text)
   warnings.mockRestore()
   expect(said).toEqual([
-    expect.stringContaining('A question is bytes, not an object.'),
-    expect.stringContaining('An answer is bytes, not an object.'),
+    expect.stringMatching(/request.*Uint8Array.*an object/),
+    expect.stringMatching(/response.*Uint8Array.*an object/),
   ])
 })
 

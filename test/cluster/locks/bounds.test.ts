@@ -67,7 +67,7 @@ test('a client that never gives anything back is refused in the end, and with it
   expect(granted).toHaveLength(taken.length)
   const more = Array.from({ length: 200_000 }, (_, i) => ({ claim: -i, name: 'more', note: '' }))
   const why = stage.host('n4').node?.locks.command({ kind: 'lock.acquire', claims: more }, 0)
-  expect(why).toMatch(/too many/)
+  expect(why).toMatch(/200000/)
   const waits = stage.ask('n2', 'leak 0')
   world.run(3 * TTL)
   expect(stage.told('lock.granted', waits)).toEqual([])

@@ -139,18 +139,18 @@ test('a lock changes hands while the voters change, and no two agents ever hold 
 })
 
 test.each([
-  ['none', '', 'is not empty'],
-  ['256 bytes', 'x'.repeat(256), 'has at most 255 bytes'],
-  ['one megabyte', 'x'.repeat(2 ** 20), 'has at most 255 bytes'],
-  ['an escape code', '\u001b[2J', 'has no control characters'],
-  ['two lines', 'a\nb', 'has no control characters'],
-  ['a zero', 'a\u0000', 'has no control characters'],
-  ['half a character', '\ud800', 'has no half of a surrogate pair'],
+  ['none', '', 'empty'],
+  ['256 bytes', 'x'.repeat(256), '255'],
+  ['one megabyte', 'x'.repeat(2 ** 20), '255'],
+  ['an escape code', '\u001b[2J', 'control'],
+  ['two lines', 'a\nb', 'control'],
+  ['a zero', 'a\u0000', 'control'],
+  ['half a character', '\ud800', 'surrogate'],
 ])('a name that nobody can use is refused, and does no harm: %s', (_, name, rule) => {
   const stage = new Stage(1, 1)
   const claims = [{ claim: 1, name, note: '' }]
   const why = stage.host('n1').node?.locks.command({ kind: 'lock.acquire', claims }, 0)
-  expect(why).toContain(`the name of a lock ${rule}`)
+  expect(why).toContain(rule)
   stage.granted(stage.ask('n1', 'fine'))
 })
 
