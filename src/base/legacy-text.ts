@@ -29,3 +29,8 @@ export function parseLegacyMessage(text: string): StructuredMessage {
 export function findAddresses(text: string): readonly Address[] {
   return text.split(/[ ,]+/).filter((word) => /:\d+$/.test(word))
 }
+
+/** Returns X if the planner's reason for a blocked change reads "waits for X". */
+export function findAwaited(reason: string): string | undefined {
+  return /^waits for (.*)/s.exec(reason)?.[1]
+}

@@ -53,7 +53,7 @@ function unmet(met: readonly MemberView[], sources: ApiSources): Explained[] {
 }
 
 function neverHeard(): Evidence {
-  const detail = 'a member of the ring that this agent has not heard of since it started'
+  const detail = 'a ring member that this agent has not seen since it started'
   return { time: wallTime(), kind: 'unmet', by: '', phi: null, detail }
 }
 

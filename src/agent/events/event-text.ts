@@ -1,4 +1,5 @@
 /** An event in words that a person reads: what happened to whom, then the details that matter. */
+import { PHI_PROVED } from '../../gossip/probes/phi.js'
 import type { Announcement, Detail } from './saying.js'
 
 /** @param own the host id of the agent that says it: another node may have its name, as the one that it replaces */
@@ -18,7 +19,8 @@ function words(value: Detail): string {
   if (isList(value)) return value.length === 0 ? '-' : value.map(words).join(',')
   const { name, phi } = value
   const named = typeof name === 'string' ? spaced(name) : JSON.stringify(value)
-  return typeof phi === 'number' ? `${named}(phi ${phi.toFixed(1)})` : named
+  if (typeof phi !== 'number') return named
+  return `${named}(${phi === PHI_PROVED ? 'connection refused' : `phi ${phi.toFixed(1)}`})`
 }
 
 function spaced(text: string): string {

@@ -1,6 +1,5 @@
 /** `murmur config` with --node: the settings of one agent that can change while it runs. */
 import { findKey, type Declarations } from '../../base/settings.js'
-import { shellWord } from '../../base/shell-word.js'
 import { allShown, shown } from '../../base/shown.js'
 import { liveSettings } from '../../agent/configuration/live-settings.js'
 import { ask } from '../client/api.js'
@@ -89,5 +88,5 @@ function urlOf(
 ): Promise<string> {
   const node = options.node ?? ''
   const call = ['config', ...words, '--node', node].filter((word) => word !== undefined)
-  return urlOfNode(targetOf(options.api, context), node, call.map(shellWord).join(' '))
+  return urlOfNode(targetOf(options.api, context), node, call)
 }

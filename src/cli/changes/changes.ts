@@ -1,4 +1,5 @@
 /** The commands about changes of the ring: each asks one agent, and prints what it answers. */
+import { doctorLines } from '../layout/doctor.js'
 import { sentence } from '../../base/sentence.js'
 import { allShown, shown } from '../../base/shown.js'
 import { parsedJson } from '../../base/json.js'
@@ -9,7 +10,7 @@ import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped } from '../client/follow.js'
 import { allTypedHere, verbatim } from '../client/typed-here.js'
 import { isOwn } from '../../cluster/cluster-settings.js'
-import { configLines, describeLines, doctorLines, movesLines } from '../layout/changes.js'
+import { configLines, describeLines, movesLines } from '../layout/changes.js'
 import { outlookLines, watchLine } from '../layout/changes.js'
 import { AskedChanges } from '../../client/asked-changes.js'
 import { accepted, type ConfigAnswer } from '../../client/change-answers.js'
@@ -199,8 +200,8 @@ export async function watch(
 }
 
 export async function moves(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/moves', {}, options, context, (answer) =>
-    movesLines(answer, Date.now()),
+  await printAnswer('GET /v1/moves', {}, options, context, (answer, _, format) =>
+    movesLines(answer, Date.now(), format),
   )
 }
 

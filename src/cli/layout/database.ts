@@ -12,16 +12,13 @@ export function databaseLines(
   const { terms } = story
   const database = databaseName(story)
   const [last, ...earlier] = terms
-  if (last === undefined) return [`Nobody knows of a primary of ${database}.`]
+  if (last === undefined) return [`No primary of ${database} is known.`]
   const former = last.until === null ? earlier : terms
   const head =
     last.until === null
-      ? `${colours.bold(database)}: ${colours.bold(last.primary)} takes writes ${sinceWords(last.since, now)}, beside the agent of ${last.node.name}.`
-      : `${colours.bold(database)}: ${colours.red('nobody takes writes')} ${sinceWords(last.until, now)}.`
-  return [
-    head,
-    ...former.map((term, place) => `${place === 0 ? 'Before it' : 'Before'} ${formerLine(term)}`),
-  ]
+      ? `${colours.bold(database)}: ${colours.bold(last.primary)} has been the primary ${sinceWords(last.since, now)}, on node ${last.node.name}.`
+      : `${colours.bold(database)}: ${colours.red('no primary')} ${sinceWords(last.until, now)}.`
+  return [head, ...former.map((term) => `Previous primary: ${formerLine(term)}`)]
 }
 
 function sinceWords(time: string, now: number): string {

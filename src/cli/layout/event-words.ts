@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { allShown } from '../../base/shown.js'
 import { isHostId } from '../../gossip/identity.js'
-import { phiText } from './phi.js'
+import { describeSuspicion } from './phi.js'
 
 const schema = v.looseObject({
   time: v.string(),
@@ -25,7 +25,7 @@ export function readEvent(data: string): ToldEvent | undefined {
   }
 }
 
-/** The same without time and columns: `member.down n3 accused by n1 (phi 8.1)`. */
+/** The same without time and columns: `member.down n3 suspected by n1 (phi 8.1)`. */
 export function eventWords(event: ToldEvent): string {
   return [event.event, event.node ?? '', eventDetails(event)]
     .filter((part) => part !== '')
@@ -33,7 +33,7 @@ export function eventWords(event: ToldEvent): string {
 }
 
 /** Fields that are left out: they stand in columns of their own, or are of use to programs only. */
-const UNSAID = new Set(['time', 'level', 'event', 'node', 'hostId', 'agent', 'id'])
+const UNSAID = new Set(['time', 'level', 'event', 'node', 'hostId', 'agent', 'id', 'steps'])
 /** A member is known by its name; its new generation matters when it comes up. */
 const UNSAID_OF_MEMBERS = new Set(['address', 'incarnation'])
 
@@ -52,7 +52,7 @@ export function eventDetails(event: ToldEvent): string {
 function detail(key: string, value: unknown): string {
   const text = Array.isArray(value) ? value.map(words).join(', ') : words(value)
   if (text === '') return ''
-  return `${key === 'by' ? 'accused by' : key} ${text}`
+  return `${key === 'by' ? 'suspected by' : key} ${text}`
 }
 
 function words(value: unknown): string {
@@ -61,5 +61,5 @@ function words(value: unknown): string {
   const named = v.safeParse(accuser, value)
   if (!named.success) return JSON.stringify(value)
   const { name, phi } = named.output
-  return phi === null || phi === undefined ? name : `${name} (phi ${phiText(phi)})`
+  return phi === null || phi === undefined ? name : `${name} (${describeSuspicion(phi)})`
 }

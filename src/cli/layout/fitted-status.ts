@@ -6,7 +6,7 @@
 import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Output } from '../command-context.js'
 import { clip, visibleLength, wrap } from '../terminal/clip.js'
-import { lastLines, listedNodes, nodeTable, statusLines, type StatusLook } from './status.js'
+import { listedNodes, nodeTable, statusLines, summaryLine, type StatusLook } from './status.js'
 
 /** For a terminal or a pipe. */
 export function statusFor(
@@ -24,9 +24,8 @@ export function statusWithin(
   columns: number,
   rows = Infinity,
 ): string[] {
-  const ends = lastLines(status, look)
-  const whole = narrowed(look, columns, (each) => statusLines(status, each).slice(0, -ends.length))
-  const last = ends.flatMap((line) => wrap(line, columns))
+  const whole = narrowed(look, columns, (each) => statusLines(status, each).slice(0, -1))
+  const last = wrap(summaryLine(status, look), columns)
   if (whole.length + last.length <= rows) return [...whole, ...last]
   return [...worstFirst(status, look, columns, rows - last.length - 1), '', ...last]
 }

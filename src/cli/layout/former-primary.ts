@@ -9,12 +9,12 @@ export function formerLine({ primary, node, since, until, silentSince }: Term): 
   const term = `${primary}, from ${dayAndTime(Date.parse(since))}`
   if (until === null) return `${term}.`
   const end = Date.parse(until)
-  if (silentSince === null) return `${term} until it gave its place up at ${dayAndTime(end)}.`
+  if (silentSince === null) return `${term} until it stepped down at ${dayAndTime(end)}.`
   const heard = Date.parse(silentSince)
-  const lost = `its Patroni was last heard at ${dayAndTime(heard)}, and lost its place after ${duration(end - heard)}`
+  const lost = `its Patroni was last seen at ${dayAndTime(heard)} and lost the leader key ${duration(end - heard)} later`
   const host =
     node.liveness === 'down' && node.seenSince !== null
-      ? ` The node ${node.name} has been down since ${dayAndTime(Date.parse(node.seenSince))}.`
+      ? ` Node ${node.name} has been down since ${dayAndTime(Date.parse(node.seenSince))}.`
       : ''
   return `${term}: ${lost}.${host}`
 }

@@ -1,87 +1,109 @@
-/** The state of the cluster in one sentence, what to do about it, and what it can do without. */
-import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
+/** The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance. */
 import { listed } from '../../base/listed.js'
+import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
+import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
+import { counted, withVerb } from '../../cluster/reports/findings/definition.js'
+import { summarizeImpact } from '../../cluster/reports/impact.js'
+import { getStepMessages } from './advice.js'
 
 export interface Headline {
+  /** The cause, as one sentence. */
   readonly says: string
+  /** What the findings mean for users; '' if there are none, or the agent does not say. */
+  readonly impact: string
+  readonly steps: readonly string[]
+  /** All steps as one paragraph. */
   readonly next: string
-  /** The code of the findings that it stands for; '' where there are none. */
+  /** The code of the findings that the headline stands for; '' if there are none. */
   readonly code: string
   readonly grave: boolean
   readonly findings: DoctorAnswer['findings']
 }
 
 /**
- * The gravest finding; of equals a node that is down, for it is mostly the cause of the others.
+ * The first critical finding, or else the nodes that are down, which cause most other findings.
  *
- * @param moves what is under way, because a node whose successor copies its rows need not be started again
+ * @param moves the range movements: a node that is being replaced need not be started again
  */
 export function headlineOf(
   { findings }: DoctorAnswer,
   { moves }: Pick<MovesAnswer, 'moves'>,
+  style?: MessageStyle,
 ): Headline {
   const down = findings.filter(({ code }) => code === 'node.down')
   const first = findings.find(({ grave }) => grave) ?? down[0] ?? findings[0]
   if (first === undefined)
-    return { says: 'All is well.', next: '', code: '', grave: false, findings: [] }
-  const { what, next, code = '', grave } = first
-  if (code !== 'node.down') return { says: `${begun(what)}.`, next, code, grave, findings: [first] }
-  const names = down.map((each) => each.what.replace(/ is down$/, ''))
-  const away = `${listed(names)} ${names.length === 1 ? 'is' : 'are'} down`
-  const heirs = names.flatMap((name) => heirOf(name, moves) ?? [])
-  const isStuck = findings.some((each) => each.code === 'copy.waits')
-  if (heirs.length < names.length || isStuck)
-    return { says: `${away}.`, next, code, grave, findings: down }
-  return {
-    says: `${away}, and ${listed(heirs)} ${heirs.length === 1 ? 'takes its place' : 'take their places'}.`,
-    next: 'The rows are being copied: there is nothing to do.',
-    code,
-    grave,
-    findings: down,
+    return {
+      says: 'No problems found.',
+      impact: '',
+      steps: [],
+      next: '',
+      code: '',
+      grave: false,
+      findings: [],
+    }
+  const { code = '', grave } = first
+  const shown = code === 'node.down' ? down : [first]
+  const names = down.map(({ node = '' }) => node)
+  const cause = shown.length === 1 ? first.what : `${withVerb(names)} down`
+  const headline = { impact: summarizeImpact(findings), code, grave, findings: shown }
+
+  const replacements = names.flatMap((name) => findReplacement(name, moves) ?? [])
+  const isBlocked = findings.some((each) => each.code === 'copy.waits')
+  if (code === 'node.down' && replacements.length === names.length && !isBlocked) {
+    const says = `${cause}, and ${withVerb(replacements)} replacing ${names.length === 1 ? 'it' : 'them'}.`
+    const next = 'Streaming is in progress. No action is needed.'
+    return { ...headline, says, steps: [next], next }
   }
+  const steps = getStepMessages(first).map((step) => renderMessage(step, style))
+  return { ...headline, says: `${cause}.`, steps, next: steps.join(' ') }
 }
 
-/** The name of the node that is taking the place of another one. */
-function heirOf(name: string, moves: MovesAnswer['moves']): string | undefined {
+/** The name of the node that is replacing the given one. */
+function findReplacement(name: string, moves: MovesAnswer['moves']): string | undefined {
   return moves.find(({ replaces, stage }) => replaces?.includes(name) === true && stage !== 'back')
     ?.by
 }
 
-/** A name at the beginning stays as it is: only plain words get a capital letter. */
-export function begun(what: string): string {
-  return /^(the|a|an|there|this|its|keyspace|too|two|some|nothing|rows)\b/.test(what)
-    ? what.charAt(0).toUpperCase() + what.slice(1)
-    : what
-}
-
-const NUMBERS = ['no', 'one', 'two', 'three', 'four', 'five', 'six']
-
-/** How many more nodes the cluster can lose. @param size how many nodes it has */
-export function reserveText({ mayFail }: DoctorAnswer, size: number): string {
+/** How many more node failures the cluster tolerates; '' without a ring. */
+export function formatTolerance({ mayFail, needed }: DoctorAnswer): string {
   if (mayFail === null) return ''
-  if (size === 1) return 'This is the only node yet. `murmur cluster code` shows how others join.'
   if (mayFail === 0)
-    return 'You cannot lose another node now: data or the ring would lose its majority.'
-  const count = NUMBERS[mayFail] ?? String(mayFail)
-  const nodes = mayFail === 1 ? 'more node, whichever it is' : 'more nodes, whichever they are'
-  return `You can lose ${count} ${nodes}.`
+    return 'The cluster cannot tolerate another node failure: data or the ring would lose its quorum.'
+  const failures = counted(mayFail, 'more node failure')
+  // Services, locks and range movements can depend on a node although data and the ring do not.
+  return needed.length === 0
+    ? `The cluster can tolerate ${failures}.`
+    : `Data and the ring can tolerate ${failures}, but not every node is safe to stop.`
 }
 
-/** Which nodes must not be stopped or restarted now. @param up how many nodes are there */
-export function neededText({ mayFail, needed }: DoctorAnswer, up: number): string {
-  if (mayFail === null) return ''
+/** Like `formatTolerance`, with a hint for a new cluster. @param size the number of nodes */
+export function reserveText(doctor: DoctorAnswer, size: number, style?: MessageStyle): string {
+  if (doctor.mayFail === null || size !== 1) return formatTolerance(doctor)
+  const hint = msg`This is the only node. ${command('cluster join-token')} shows how to add more.`
+  return renderMessage(hint, style)
+}
+
+/** Which nodes must not be stopped now. @param up the number of running nodes */
+export function neededText(
+  { mayFail, needed, findings }: DoctorAnswer,
+  up: number,
+  style?: MessageStyle,
+): string {
   const [first] = needed
+  if (mayFail === null || (first === undefined && up === 1)) return ''
   if (first === undefined)
-    return up === 1
-      ? ''
-      : 'Any node may be restarted now. `murmur drain --check` says when the next one may.'
-  const why = first.reasons[0]?.what ?? ''
+    return renderMessage(
+      msg`Any one node can be restarted now. Check with ${command('drain --check')} before each restart.`,
+      style,
+    )
+  const any = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
   const who =
     needed.length >= up && up > 1
-      ? 'any node'
+      ? any
       : listed(
           needed.map(({ name }) => name),
           'or',
         )
-  return `Do not restart ${who} now: ${why}.`
+  return `Do not stop ${who}: ${first.reasons[0]?.what ?? ''}.`
 }

@@ -30,7 +30,10 @@ export function infoLines(info: Info, tokens?: readonly string[]): string[] {
     ['Ring digest', info.digest ?? '(no ring)'],
     ...(info.banned === null ? [] : [['Ring state', info.banned] as const]),
     ['Incarnation', String(info.incarnation)],
-    ['Local health', info.health === 0 ? '0 (well)' : `${info.health} (it distrusts itself)`],
+    [
+      'Local health',
+      info.health === 0 ? '0 (healthy)' : `${info.health} (degraded: timeouts are extended)`,
+    ],
     ['Members', `${up} up, ${suspect} suspect, ${down} down`],
     ['Process', String(info.pid)],
     ['Release', info.build === undefined ? info.release : formatBuild(info.build)],

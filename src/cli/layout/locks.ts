@@ -31,28 +31,28 @@ export function changeLines(change: LockChange, now: number, colours: Colours = 
 
 /** Tells a user why a lock is not to be had yet. */
 export function waitingWords(name: string, { why, holder }: LockObstacle): string {
-  if (holder !== null) return `The lock ${name} is held by ${holder.name}${asNote(holder.note)}.`
-  if (why === 'majority') return `The lock ${name} waits for more of its voters.`
-  if (why === 'ring') return `The lock ${name} waits until the asked agent is in a ring.`
-  return `The lock ${name} cannot be granted yet (${why}).`
+  if (holder !== null) return `Lock ${name} is held by ${holder.name}${asNote(holder.note)}.`
+  if (why === 'majority') return `Lock ${name} is waiting for a quorum of lock voters.`
+  if (why === 'ring') return `Lock ${name} is waiting for the agent to join a ring.`
+  return `Lock ${name} cannot be granted yet (${why}).`
 }
 
 export function lockStoryLines(story: LockStory, now: number, colours: Colours = plain): string[] {
   const rows = story.voters.map((voter) => {
-    if (!voter.answers) return [voter.name, 'no answer']
+    if (!voter.answers) return [voter.name, 'no response']
     const { name, holder, token, silence, waiting } = voter
     const heard = silence === null ? '' : `${duration(silence)} ago`
-    return [name, holder?.name ?? 'nobody', String(token), heard, nameList(waiting)]
+    return [name, holder?.name ?? 'none', String(token), heard, nameList(waiting)]
   })
   const [head = '', ...voters] = trimmedLines([
-    ['Voter', 'Holder', 'Token', 'Heard', 'Waiting'],
+    ['Voter', 'Holder', 'Token', 'Holder last seen', 'Waiting'],
     ...rows,
   ])
   return [
     headline(story, now, colours),
     prospect(story),
     '',
-    `What its voters say${story.holder === null ? '' : ', and when they heard the holder'}:`,
+    'State at each lock voter:',
     ...[colours.dim(head), ...voters],
   ]
 }
@@ -63,7 +63,8 @@ function headline(
   colours: Colours,
 ): string {
   const lock = colours.bold(name)
-  if (state === 'unknown') return `Nobody can say who holds ${lock}: most of its voters are silent.`
+  if (state === 'unknown')
+    return `The holder of ${lock} is unknown: the lock voters have no quorum.`
   if (holder === null) return `${lock} is free.`
   const at = holder.since === null ? undefined : Date.parse(holder.since)
   const since = at === undefined ? '' : ` since ${dayAndTime(at)} (${ago(at, now)})`
@@ -73,11 +74,11 @@ function headline(
 /** Who waits, and for what. */
 function prospect({ state, holder, voters }: LockStory): string {
   const waiting = [...new Set(voters.flatMap((voter) => (voter.answers ? voter.waiting : [])))]
-  const who = waiting.length === 0 ? 'Nobody waits for it.' : `Waiting: ${nameList(waiting)}.`
-  if (state === 'unknown') return `${who} Nobody else gets it until most voters answer.`
+  const who = waiting.length === 0 ? 'No waiters.' : `Waiting: ${nameList(waiting)}.`
+  if (state === 'unknown') return `${who} It cannot be granted until a quorum of voters responds.`
   if (holder === null) return who
   const { name } = holder
-  return `${who} It is free once ${name} gives it back, or most voters no longer hear ${name}.`
+  return `${who} It becomes free when ${name} releases it or its lease expires.`
 }
 
 function asNote(note: string): string {

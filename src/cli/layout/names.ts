@@ -1,4 +1,5 @@
 /** Names of nodes in a line, and whom a cluster waits for. Browsers read this too. */
+import { findAwaited } from '../../base/legacy-text.js'
 import { natural } from '../../base/natural.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 
@@ -19,8 +20,7 @@ export function waitsOf(waitingFor: ClusterStatus['waitingFor']): string[] {
   const reasons = [...new Set(waitingFor.map((wait) => wait.for))]
   return reasons.map((reason) => {
     // What a change waits for is a sentence with names of its own.
-    const [, said] = /^waits for (.*)/s.exec(reason) ?? []
     const names = waitingFor.filter((wait) => wait.for === reason).map((wait) => wait.name)
-    return said ?? `${nameList(names)} (${reason})`
+    return findAwaited(reason) ?? `${nameList(names)} (${reason})`
   })
 }

@@ -14,7 +14,7 @@ export interface Picture {
   readonly seen: WatchedCluster
   readonly names: boolean
   /** Which nodes are shown, if not all. */
-  readonly selection?: Pick<StatusLook, 'only' | 'tags'>
+  readonly selection?: Pick<StatusLook, 'only' | 'tags' | 'versions'>
   readonly api?: StatusLook['api']
   /** Shown in place of the table while there is no status. */
   readonly waiting?: string
@@ -47,7 +47,7 @@ function tableFor(
   colours: Colours,
 ): string[] {
   const { status } = picture.seen
-  if (status === undefined) return [picture.waiting ?? 'Asking ...']
+  if (status === undefined) return [picture.waiting ?? 'Connecting ...']
   const look = { ...picture.selection, names: picture.names, api: picture.api, colours }
   return statusWithin(status, look, room.columns, room.rows)
 }
@@ -56,7 +56,7 @@ function troubleLines(picture: Picture, colours: Colours): string[] {
   const { trouble, status } = picture.seen
   return trouble === undefined || status === undefined
     ? []
-    : ['', colours.yellow(`Out of date: ${trouble.split(': ')[0] ?? trouble}`)]
+    : ['', colours.yellow(`Out of date: ${trouble}`)]
 }
 
 /** The foot, unless it would leave no room for a few events. */
@@ -70,5 +70,5 @@ function eventLines({ seen, api }: Picture, room: number, colours: Colours): str
   const lines = seen.events
     .slice(-room)
     .map((event) => eventLine(allTypedHere(event, api), colours))
-  return ['', colours.bold('Last events'), ...lines]
+  return ['', colours.bold('Recent events'), ...lines]
 }

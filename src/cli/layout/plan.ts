@@ -36,8 +36,11 @@ export function ownershipText(placement: Placement, columns: number): string {
     percent(share.get(member.id) ?? 0),
     percent(after?.effective ?? 0),
   ])
-  const table = capped([['Node', 'Where', 'Tokens', 'Owns', 'Holds'], ...rows], 'nodes')
-  const even = `The fullest node holds ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
+  const table = capped(
+    [['Node', 'Location', 'Tokens', 'Owns', 'Owns (effective)'], ...rows],
+    'nodes',
+  )
+  const even = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
   const head = `${describeReplication(placement.replication)}, ${members.length} nodes. ${even}`
   return [head, '', table, strip(placement, columns), warned(warningsOf(placement))].join('\n')
 }
@@ -52,7 +55,7 @@ export function changeText(plan: Plan, title: string, columns: number, sizes?: S
     receives > 0 ? percent(receives) : '',
     sends > 0 ? percent(sends) : '',
   ])
-  const heads = ['Node', 'Where', 'Tokens', 'Keys held', 'then', 'Keys received', 'Keys sent']
+  const heads = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
   return [
     `${title}. ${summaryOf(plan, sizes)}`,
     '',
@@ -66,14 +69,14 @@ export function changeText(plan: Plan, title: string, columns: number, sizes?: S
 function flows({ flows: all, after }: Plan, sizes?: Sizes): string[] {
   if (all.length === 0) return []
   const rows = all.map(({ from, to, share, ranges }) => [
-    from?.id ?? 'nobody',
+    from?.id ?? 'no source',
     to.id,
     percent(share / Math.max(after.width, 1)),
     String(ranges),
     ...(sizes === undefined ? [] : [formatBytes(share * sizes.data)]),
   ])
-  const heads = ['From', 'To', 'Of all data', 'Ranges', ...(sizes === undefined ? [] : ['Bytes'])]
-  return [capped([heads, ...rows], 'flows')]
+  const heads = ['From', 'To', 'Share of data', 'Ranges', ...(sizes === undefined ? [] : ['Bytes'])]
+  return [capped([heads, ...rows], 'streams')]
 }
 
 function strip({ ring }: Placement, columns: number): string {

@@ -6,7 +6,7 @@ import { ago } from './time.js'
 
 export function repairLines({ keyspaces, behind }: RepairStatusAnswer, now: number): string[] {
   const proofs = keyspaces.map(({ keyspace, provedTo, marks, waitsFor }) => {
-    const when = provedTo === null ? 'not yet' : ago(Date.parse(provedTo), now)
+    const when = provedTo === null ? 'never' : ago(Date.parse(provedTo), now)
     return [keyspace, when, String(marks), nameList(waitsFor)]
   })
   const missing = behind.map(({ name, liveness, rows, more }) => {
@@ -15,10 +15,10 @@ export function repairLines({ keyspaces, behind }: RepairStatusAnswer, now: numb
   return [
     ...(proofs.length === 0
       ? []
-      : trimmedLines([['Keyspace', 'Proved equal', 'Marks', 'Waits for'], ...proofs])),
+      : trimmedLines([['Keyspace', 'Last repaired', 'Tombstones', 'Waiting for'], ...proofs])),
     ...(proofs.length === 0 ? [] : ['']),
     ...(missing.length === 0
-      ? ['No node is behind.']
-      : trimmedLines([['Behind', 'State', 'Rows'], ...missing])),
+      ? ['No node has missed writes.']
+      : trimmedLines([['Node', 'State', 'Missed rows'], ...missing])),
   ]
 }

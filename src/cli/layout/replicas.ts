@@ -19,14 +19,14 @@ export function replicaLines({ replicas }: ReplicasAnswer): string[] {
       valueOf(each),
     ]
   })
-  return trimmedLines([['Replica', 'Has', 'Written', 'Value'], ...rows])
+  return trimmedLines([['Replica', 'Version', 'Written', 'Value'], ...rows])
 }
 
 /** How the version of a replica compares with those of the others. */
 export function sayVersion({ why, stamp, newest }: Version): string {
   if (why !== null) return shown(why)
-  if (stamp === null) return 'nothing'
-  return newest ? 'the newest' : 'an older one'
+  if (stamp === null) return 'none'
+  return newest ? 'newest' : 'outdated'
 }
 
 /** Epoch milliseconds; null where nothing is known or was written. */

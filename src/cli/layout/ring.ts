@@ -11,7 +11,7 @@ import { nameList } from './names.js'
 import { loadText, stateLetters } from './status.js'
 import { stripLines } from './strip.js'
 import { trimmedLines } from './table.js'
-import { padded, visibleLength } from '../terminal/clip.js'
+import { padded, visibleLength, wrapParagraph } from '../terminal/clip.js'
 
 /** Column widths of nodetool behind the address: Rack, Status, State, Load, Owns, Token. */
 const WIDTHS = [12, 7, 8, 16, 20, 44] as const
@@ -39,13 +39,17 @@ interface Row {
   readonly place: bigint
 }
 
-export function ringLines(ring: RingAnswer, names = false): string[] {
+/** @param columns the width of the terminal; nodetool's fixed column widths are used if they fit */
+export function ringLines(ring: RingAnswer, names = false, columns = Infinity): string[] {
   const called = (node: RingNode): string => (names ? node.name : node.address)
   const owning = ring.nodes.filter(({ tokens }) => tokens.length > 0)
   const widest = Math.max('Address'.length, ...owning.map((node) => visibleLength(called(node))))
   const datacenters = [...new Set(owning.map(({ dc }) => dc))].sort(natural)
+  const isCompact = widest + 2 + WIDTHS.reduce((sum, width) => sum + width, 0) > columns
   const tables = datacenters.flatMap((dc) => {
     const rows = rowsOf(owning.filter((node) => node.dc === dc))
+    if (isCompact)
+      return [`Datacenter: ${dc}`, '==========', ...formatCompact(rows, called, columns), '']
     const lines = rows.map(({ node, token }) => line(widest, [called(node), ...cells(node), token]))
     // The range of the first token begins at the last one, so nodetool prints that token above the others.
     const last = rows.length > 1 ? line(widest, ['', '', '', '', '', '', rows.at(-1)?.token]) : ''
@@ -58,8 +62,29 @@ export function ringLines(ring: RingAnswer, names = false): string[] {
       '',
     ]
   })
-  const many = owning.some(({ tokens }) => tokens.length > 1)
-  return ['', ...tables, ...(many ? [...MANY_TOKENS, ''] : []), summary(ring), ...troubles(ring)]
+  const many = !isCompact && owning.some(({ tokens }) => tokens.length > 1)
+  return [
+    '',
+    ...tables,
+    ...(many ? [...MANY_TOKENS, ''] : []),
+    ...wrapParagraph(summary(ring), columns),
+    ...troubles(ring),
+  ]
+}
+
+/** A table without padding. If it is still too wide, it omits the load, which `status` has too. */
+function formatCompact(
+  rows: readonly Row[],
+  called: (node: RingNode) => string,
+  columns: number,
+): string[] {
+  const table = [
+    ['Address', ...HEADS],
+    ...rows.map(({ node, token }) => [called(node), ...cells(node), token]),
+  ]
+  const lines = trimmedLines(table)
+  if (lines.every((each) => visibleLength(each) <= columns)) return lines
+  return trimmedLines(table.map((row) => row.toSpliced(HEADS.indexOf('Load') + 1, 1)))
 }
 
 function rowsOf(nodes: readonly RingNode[]): Row[] {
@@ -79,12 +104,12 @@ function line(widest: number, texts: readonly (string | undefined)[]): string {
   return `${padded(first, widest)}  ${columns.join('')}`
 }
 
-/** `Cluster demo: 80 tokens of 5 nodes, epoch 7; owned of ks: SimpleStrategy {2}, copies counted` */
+/** `Cluster demo: 80 tokens of 5 nodes, epoch 7; effective ownership in ks: SimpleStrategy {2}` */
 function summary({ cluster, epoch, nodes, keyspace, replication }: RingAnswer): string {
   const count = nodes.reduce((sum, { tokens }) => sum + tokens.length, 0)
   const owners = nodes.filter(({ tokens }) => tokens.length > 0).length
-  const whose = epoch === null ? 'as they wish them, there is no ring record yet' : `epoch ${epoch}`
-  const of = keyspace === null ? '' : `; owned of ${keyspace}: ${replication ?? ''}, copies counted`
+  const whose = epoch === null ? 'provisional until the ring is bootstrapped' : `epoch ${epoch}`
+  const of = keyspace === null ? '' : `; effective ownership in ${keyspace}: ${replication ?? ''}`
   return `Cluster ${cluster}: ${count} tokens of ${owners} nodes, ${whose}${of}`
 }
 
@@ -94,7 +119,7 @@ function troubles({ waitingFor, clashes, nodes }: RingAnswer): string[] {
   return [
     ...unheard(waitingFor),
     ...clashes.map(({ token, winner, loser }) => {
-      return `Token ${token} is wished by ${name(winner)}, which has it, and by ${name(loser)}`
+      return `Token ${token} is claimed by both ${name(winner)} and ${name(loser)}; ${name(winner)} owns it`
     }),
   ]
 }
@@ -106,7 +131,13 @@ export function drawnRing({ nodes }: RingAnswer, columns: number): string[] {
     return { id: hostId, dc, rack, tokens: own }
   })
   const names = new Map(nodes.map(({ hostId, name }) => [hostId, name]))
-  return stripLines(Ring.of(claims), columns, names)
+  const notes = new Map(
+    nodes.map(({ hostId, owns, liveness }) => {
+      const share = owns === null ? '?' : `${(owns * 100).toFixed(1)}%`
+      return [hostId, `${share.padStart(6)}${liveness === 'up' ? '' : ` ${liveness}`}`]
+    }),
+  )
+  return stripLines(Ring.of(claims), columns, names, notes)
 }
 
 export function endpointsLines({ endpoints }: EndpointsAnswer): string[] {
@@ -122,7 +153,7 @@ export function rangesLines(answer: RangesAnswer, names = false): string[] {
     ...range,
     replicas.map((hostId) => called.get(hostId) ?? hostId).join(' '),
   ])
-  const whose = epoch === null ? 'there is no ring record yet' : `epoch ${epoch}`
+  const whose = epoch === null ? 'provisional until the ring is bootstrapped' : `epoch ${epoch}`
   return [
     ...trimmedLines([['After', 'Up to', 'Replicas'], ...rows]),
     '',
@@ -139,7 +170,7 @@ function unheard(waitingFor: RingAnswer['waitingFor']): string[] {
 /** The line below the endpoints: keyspace, replication and token, and the nodes whose tokens are not known yet. */
 export function endpointsNote(answer: EndpointsAnswer): string {
   const { keyspace, replication, replicationFrom, token, waitingFor } = answer
-  const usual = replicationFrom === 'default' ? ', the usual one: --replication says another' : ''
+  const usual = replicationFrom === 'default' ? ' (default; change it with --replication)' : ''
   const waits = nameList(waitingFor.map(({ name }) => name))
   const waiting = waitingFor.length > 0 ? `; waiting for the tokens of ${waits}` : ''
   return `${keyspace}: ${replication}${usual}; token ${token}${waiting}`

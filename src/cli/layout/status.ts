@@ -1,10 +1,10 @@
 /**
  * `status` exactly as nodetool 4 prints it, so that eyes and scripts that know the one know the
- * other, and one more line: the cluster's name and whether it has settled or waits for whom and for
- * what.
+ * other, followed by a one-line summary of the cluster.
  */
+import { command, msg, renderMessage } from '../../base/message.js'
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
-import { typedHere } from '../client/typed-here.js'
+import { styleFor } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { plain } from '../command-context.js'
 import { natural } from '../../base/natural.js'
@@ -26,6 +26,8 @@ export interface StatusLook {
   readonly only?: ((node: NodeStatus) => boolean) | undefined
   /** A last column with their tags. */
   readonly tags?: boolean
+  /** A column with the version of each agent. */
+  readonly versions?: boolean
   /** The value of --api, which advised commands repeat. */
   readonly api?: string | undefined
   readonly colours?: Colours
@@ -45,14 +47,8 @@ const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
 
 export function statusLines(status: ClusterStatus, look: StatusLook = {}): string[] {
   const table = tableByDatacenter(status, look)
-  const none = table.length === 0 && look.only !== undefined ? ['No such node.'] : []
-  return [...none, ...table, '', ...lastLines(status, look)]
-}
-
-/** What to do about nodes that are down, and the state of the whole. */
-export function lastLines(status: ClusterStatus, { colours = plain, api }: StatusLook): string[] {
-  const lines = [...(status.next ? [status.next] : []), summaryLine(status, colours)]
-  return lines.map((line) => typedHere(line, api))
+  const none = table.length === 0 && look.only !== undefined ? ['No node matches.'] : []
+  return [...none, ...table, '', summaryLine(status, look)]
 }
 
 /**
@@ -101,6 +97,7 @@ function headerCells(look: StatusLook): string[] {
     ...['--', 'Address', 'Load', 'Tokens', owns, 'Host ID'],
     ...(look.datacenters === true ? ['Datacenter'] : []),
     'Rack',
+    ...(look.versions === true ? ['Version'] : []),
     ...(look.tags === true ? ['Tags'] : []),
   ]
 }
@@ -115,8 +112,15 @@ function cells(node: NodeStatus, look: StatusLook): string[] {
     look.short === true ? node.hostId.slice(0, 8) : node.hostId,
     ...(look.datacenters === true ? [node.dc] : []),
     node.rack,
+    ...(look.versions === true ? [formatVersion(node)] : []),
     ...(look.tags === true ? [tagsText(node.tags ?? {})] : []),
   ]
+}
+
+/** `0.2.0+3f9a1c2d`; `?` for an agent that gossips no version, such as one of version 0.1.0. */
+function formatVersion({ build }: NodeStatus): string {
+  if (build === undefined || build === null) return '?'
+  return build.commit === null ? build.version : `${build.version}+${build.commit.slice(0, 8)}`
 }
 
 /** `web db (failing)` */
@@ -157,10 +161,13 @@ export function painted(row: string, colours: Colours): string {
 }
 
 /**
- * `Cluster demo: 4 up, 1 down (n3); settled`. Everything that is not simply up is named, and of those that left the ones
- * that still run.
+ * `Cluster demo: 5 up; settled`. It names every node that is not up, and nodes that have left but
+ * still run. If there is a problem, it points to the doctor and does not call the cluster settled.
  */
-export function summaryLine(status: ClusterStatus, colours: Colours = plain): string {
+export function summaryLine(
+  status: ClusterStatus,
+  { colours = plain, api }: StatusLook = {},
+): string {
   const counts = [
     `${count(status, 'up')} up`,
     ...named(
@@ -173,10 +180,15 @@ export function summaryLine(status: ClusterStatus, colours: Colours = plain): st
       'left',
     ),
   ]
-  const standing = status.settled ? colours.green('settled') : colours.yellow(waitText(status))
-  const wrong =
-    (status.grave ?? 0) > 0 ? `; ${colours.red('`murmur doctor` says what is wrong')}` : ''
-  return `Cluster ${status.cluster}: ${counts.join(', ')}; ${standing}${wrong}`
+  const hasProblem = (status.grave ?? 0) > 0 || status.nodes.some(isDown)
+  const seeDoctor = renderMessage(msg`run ${command('doctor')}`, styleFor(api))
+  const parts = [
+    counts.join(', '),
+    ...(status.settled ? [] : [colours.yellow(waitText(status))]),
+    ...(hasProblem ? [colours.red(seeDoctor)] : []),
+    ...(status.settled && !hasProblem ? [colours.green('settled')] : []),
+  ]
+  return `Cluster ${status.cluster}: ${parts.join('; ')}`
 }
 
 function waitText({ waitingFor }: ClusterStatus): string {

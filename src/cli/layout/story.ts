@@ -1,95 +1,114 @@
-/**
- * `explain` as a story: what the verdict is, since when, who accused, and the evidence in the order
- * it came.
- */
+/** The output of `murmur explain NODE`: the node's state, who suspected it, and the evidence. */
 import type { EvidenceLine, Explanation } from '../../client/answers.js'
 import type { Colours } from '../command-context.js'
 import { plain } from '../command-context.js'
-import { phiText } from './phi.js'
-import { trimmedLines } from './table.js'
+import { wrapParagraph } from '../terminal/clip.js'
+import { formatSteps, type TextFormat } from './advice.js'
+import { describeSuspicion, phiText } from './phi.js'
+import { tableLines } from './table.js'
 import { ago, clockTime, dayAndTime } from './time.js'
 
 const VERDICTS: Readonly<Record<string, string>> = {
-  up: 'is up',
-  suspect: 'is suspected',
-  down: 'is down',
-  left: 'has left',
+  up: 'has been up',
+  suspect: 'has been suspected',
+  down: 'has been down',
+  left: 'left',
   removed: 'was removed',
   replaced: 'was replaced',
 }
 
-/** @param asked where the answer came from, for the last line */
+/** Verdicts that are a point in time, not a state. */
+const DEPARTURES: ReadonlySet<string> = new Set(['left', 'removed', 'replaced'])
+
+/** The most reporters that are named in the summary. The evidence lists all of them. */
+const MAX_REPORTERS = 3
+
+/** A narrower terminal has no space for the age of each entry. */
+const MIN_COLUMNS_FOR_AGE = 110
+
+/** Entries of these kinds cancel all earlier suspicions. */
+const SIGNS_OF_LIFE = new Set(['up', 'refuted'])
+
+/** @param asked the address of the agent that responded */
 export function storyLines(
   story: Explanation,
   asked: string,
   now: number,
   colours: Colours = plain,
+  format: TextFormat = { columns: Infinity },
 ): string[] {
+  const { columns } = format
+  const steps = formatSteps(story, format)
   return [
-    headline(story, now, colours),
+    formatVerdict(story, now, colours),
     `Host ID ${story.hostId}`,
-    ...accusation(story),
+    ...wrapParagraph(formatReporters(story), columns),
     '',
-    ...evidenceLines(story.evidence, now, colours),
+    ...formatEvidence(story.evidence, now, colours, columns),
     '',
-    ...(story.next ? [story.next, ''] : []),
-    `This is what the agent at ${asked} knows; ask another with --api.`,
+    ...(steps.length === 0 ? [] : ['Steps:', ...steps, '']),
+    ...wrapParagraph(
+      `This is the view of the agent at ${asked}. Use --api to ask another.`,
+      columns,
+    ),
   ]
 }
 
-function headline(story: Explanation, now: number, colours: Colours): string {
-  const verdict = VERDICTS[story.verdict] ?? `is ${story.verdict}`
-  const { since } = story
-  const when = since === null ? '' : ` since ${dayAndTime(since)} (${ago(since, now)})`
-  return `${colours.bold(story.node)} ${paintFor(story.verdict, colours)(verdict)}${when}.`
+function formatVerdict(
+  { node, verdict, since }: Explanation,
+  now: number,
+  colours: Colours,
+): string {
+  const paint =
+    verdict === 'up' ? colours.green : verdict === 'suspect' ? colours.yellow : colours.red
+  if (since === null) return `${colours.bold(node)} ${paint(`is ${verdict}`)}.`
+  const when = `${DEPARTURES.has(verdict) ? 'at' : 'since'} ${dayAndTime(since)} (${ago(since, now)})`
+  return `${colours.bold(node)} ${paint(VERDICTS[verdict] ?? `has been ${verdict}`)} ${when}.`
 }
 
-function paintFor(verdict: string, colours: Colours): (text: string) => string {
-  if (verdict === 'up') return colours.green
-  return verdict === 'suspect' ? colours.yellow : colours.red
-}
-
-/** Most accusers named at the top; the evidence has all of them. */
-const ACCUSERS_SHOWN = 3
-
-/** Entries of these kinds end what was said before them. */
-const ACQUITTALS = new Set(['up', 'refuted'])
-
-/** Who accused it since it last proved to be alive; each once, with the phi of its first word. */
+/** The first suspicion from each reporter since the node was last known to be alive. */
 export function accusers(evidence: readonly EvidenceLine[]): EvidenceLine[] {
-  const from = evidence.findLastIndex((entry) => ACQUITTALS.has(entry.kind))
-  // Only accusations carry a phi.
+  const from = evidence.findLastIndex((entry) => SIGNS_OF_LIFE.has(entry.kind))
+  // Only suspicions carry a phi.
   const recent = evidence.slice(from + 1).filter((entry) => entry.phi !== null)
   return recent.filter((entry, i) => recent.findIndex((other) => other.by === entry.by) === i)
 }
 
-function accusation(story: Explanation): string[] {
-  if (story.verdict !== 'down' && story.verdict !== 'suspect') return []
-  // Nobody has said anything of a node that the agent has not heard of: the evidence says so.
-  if (story.since === null) return []
-  const named = accusers(story.evidence).map(
-    (entry) => `${entry.by ?? 'somebody'} at ${clockTime(entry.time)} (phi ${phiText(entry.phi)})`,
+function formatReporters({ verdict, since, evidence }: Explanation): string {
+  // Without `since` the agent has never seen the node, which the evidence says.
+  if ((verdict !== 'down' && verdict !== 'suspect') || since === null) return ''
+  const reporters = accusers(evidence).map(
+    ({ by, time, phi }) =>
+      `${by ?? 'an unknown node'} at ${clockTime(time)} (${describeSuspicion(phi ?? 0)})`,
   )
-  if (named.length === 0)
-    return ['This agent knows no accusation: the node itself, or others, said that it is down.']
-  const more = named.length - ACCUSERS_SHOWN
-  const rest = more > 0 ? ` and ${more} more` : ''
-  return [`Accused by ${named.slice(0, ACCUSERS_SHOWN).join(', ')}${rest}.`]
+  if (reporters.length === 0)
+    return 'This agent saw no suspicion: the node announced its shutdown, or others reported it down.'
+  const more = reporters.length - MAX_REPORTERS
+  return `Suspected by ${reporters.slice(0, MAX_REPORTERS).join(', ')}${more > 0 ? ` and ${more} more` : ''}.`
 }
 
-function evidenceLines(evidence: readonly EvidenceLine[], now: number, colours: Colours): string[] {
-  if (evidence.length === 0) return ['There is no evidence: nothing has changed since it was met.']
-  const rows = evidence.map((entry) => [
-    clockTime(entry.time),
-    ago(entry.time, now),
-    entry.kind,
-    entry.by ?? '',
-    phiText(entry.phi),
-    entry.detail,
+function formatEvidence(
+  evidence: readonly EvidenceLine[],
+  now: number,
+  colours: Colours,
+  columns: number,
+): string[] {
+  if (evidence.length === 0)
+    return ['No evidence: its state has not changed since it was first seen.']
+  const ifWide = (cell: string): string[] => (columns >= MIN_COLUMNS_FOR_AGE ? [cell] : [])
+  const [head = '', ...rows] = tableLines([
+    ['Time', ...ifWide('Age'), 'Event', 'By', 'Phi'],
+    ...evidence.map(({ time, kind, by, phi }) => [
+      clockTime(time),
+      ...ifWide(ago(time, now)),
+      kind,
+      by ?? '',
+      phiText(phi),
+    ]),
   ])
-  const [head = '', ...lines] = trimmedLines([
-    ['Time', 'Ago', 'What', 'Says', 'Phi', 'Why'],
-    ...rows,
-  ])
-  return ['Evidence, oldest first:', colours.dim(head), ...lines]
+  return [
+    'Evidence, oldest first:',
+    colours.dim(`${head}  Detail`),
+    ...rows.flatMap((row, i) => wrapParagraph(evidence[i]?.detail || '-', columns, `${row}  `)),
+  ]
 }

@@ -12,20 +12,30 @@ const MOST_ROWS = 40
 /** Widest drawing of the ring, in characters: a wider one is no easier to read. */
 const MOST_COLUMNS = 96
 
-/** @param names what to call a member, where not by its id */
+/**
+ * @param names the label of each member, by ID; the default is the ID
+ * @param notes text to the right of a member's row, by ID
+ */
 export function stripLines(
   ring: Ring,
   columns: number,
   names: ReadonlyMap<string, string>,
+  notes: ReadonlyMap<string, string> = new Map(),
 ): string[] {
   const called = ring.members.map(({ id }) => names.get(id) ?? id)
   const widest = Math.max(0, ...called.map(visibleLength))
-  const width = Math.max(Math.min(columns - widest - 3, MOST_COLUMNS), 16)
-  const rows = stripOf(ring, width).map((row, i) => ({ name: called[i] ?? '', row }))
+  const suffixes = ring.members.map(({ id }) => (notes.has(id) ? ` ${notes.get(id)}` : ''))
+  const margins = widest + 3 + Math.max(0, ...suffixes.map(visibleLength))
+  const width = Math.max(Math.min(columns - margins, MOST_COLUMNS), 16)
+  const rows = stripOf(ring, width).map((row, i) => ({
+    name: called[i] ?? '',
+    row,
+    suffix: suffixes[i] ?? '',
+  }))
   const shown = rows.sort((a, b) => natural(a.name, b.name)).slice(0, MOST_ROWS)
   const hidden = rows.length - shown.length
   return [
-    ...shown.map(({ name, row }) => `${padded(name, widest)} │${row}│`),
+    ...shown.map(({ name, row, suffix }) => `${padded(name, widest)} │${row}│${suffix}`),
     `${' '.repeat(widest)}  -2^63${'2^63'.padStart(width - 5)}`,
     ...(hidden > 0 ? [`and ${hidden} more nodes`] : []),
   ]

@@ -67,7 +67,7 @@ export function nodeLines(
     ...(isSpread ? [places.get(node.hostId) ?? ''] : []),
     look.notes.get(node.hostId) ?? '',
   ])
-  const head = ['--', 'Node', 'Owns', 'Load', 'Phi', ...(isSpread ? ['Place'] : [])]
+  const head = ['--', 'Node', 'Owns', 'Load', 'Phi', ...(isSpread ? ['Location'] : [])]
   const [titles = '', ...lines] = trimmedLines([head, ...cells])
   return [
     colours.dim(titles),

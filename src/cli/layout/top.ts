@@ -2,10 +2,11 @@
  * `murmur top`: one sentence on the state with the next step, then the nodes, what moves and what is
  * locked, made for the room there is. The nodes give way last.
  */
+import { command, joinMessages, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
 import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import type { HeldLockAnswer } from '../../client/lock-answers.js'
-import { allTypedHere, typedHere } from '../client/typed-here.js'
+import { styleFor } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { clip, wrap } from '../terminal/clip.js'
 import { headlineOf, neededText, reserveText } from './headline.js'
@@ -41,17 +42,18 @@ const PAGE = 1000
 /** @param rows Infinity where nothing can be repainted: all is shown then, and no keys */
 export function topLines(look: TopLook, columns: number, rows: number, colours: Colours): string[] {
   const { seen, answers } = look
-  if (seen.status === undefined || answers === undefined) return [seen.trouble ?? 'Asking ...']
+  if (seen.status === undefined || answers === undefined) return [seen.trouble ?? 'Connecting ...']
   const up = seen.status.nodes.filter(({ liveness }) => liveness === 'up').length
   const size = present(seen.status).length
-  const says = outdated(seen, colours) ?? stateLines(answers, { up, size }, colours)
-  const state = says.flatMap((line) => wrap(typedHere(line, look.api), columns))
+  const says =
+    outdated(seen, colours) ?? stateLines(answers, { up, size }, colours, styleFor(look.api))
+  const state = says.flatMap((line) => wrap(line, columns))
   const head = [...state.slice(0, Math.ceil(rows / 3)), summary(look, colours), '']
   const isLive = rows !== Infinity
   const foot = isLive ? ['', keysLine(look, colours)] : []
   const most = isLive ? SECTION : Infinity
   const sections = [
-    ...moveLines(allTypedHere(answers.moves, look.api), most, colours),
+    ...moveLines(answers.moves, most, colours),
     ...lockLines(answers, look.now, most, colours),
   ]
   const room = Math.max(rows - head.length - foot.length, 3)
@@ -70,23 +72,26 @@ export function topLines(look: TopLook, columns: number, rows: number, colours: 
 function outdated({ trouble, from }: WatchedCluster, colours: Colours): string[] | undefined {
   if (trouble === undefined) return undefined
   return [
-    colours.red(`Out of date: ${(trouble.split(': ')[0] ?? trouble).replace(/\.$/, '')}.`),
-    `What follows is the last that ${from} told. \`murmur top --api HOST\` asks another agent.`,
+    colours.red(`Out of date: ${trouble.replace(/\.$/, '')}.`),
+    msg`This is the last state from ${from}. To ask another agent, run ${command('top --api HOST')}.`
+      .text,
   ]
 }
 
-/** The gravest finding with its next step, and what the cluster can do without. */
+/** The main problem with its impact and first step, and the fault tolerance of the cluster. */
 function stateLines(
   { doctor, moves }: TopAnswers,
   { up, size }: Readonly<Record<'up' | 'size', number>>,
   colours: Colours,
+  style: MessageStyle,
 ): string[] {
-  const { says, next, code, grave, findings } = headlineOf(doctor, moves)
+  const { says, impact, steps, code, grave, findings } = headlineOf(doctor, moves, style)
   const paint = grave ? colours.red : code === '' ? colours.green : colours.yellow
-  const others = doctor.findings.length - findings.length
-  const more = others > 0 ? ` (${others} more: \`murmur doctor\`)` : ''
-  const reserve = `${reserveText(doctor, size)} ${neededText(doctor, up)}`
-  return [paint(says), `${next}${more}`, reserve.trim()].filter((line) => line !== '')
+  const hasMore = steps.length > 1 || doctor.findings.length > findings.length
+  const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
+  const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)
+  const reserve = `${reserveText(doctor, size, style)} ${neededText(doctor, up, style)}`
+  return [paint(`${says} ${impact}`.trim()), action, reserve.trim()].filter((line) => line !== '')
 }
 
 function summary({ seen }: TopLook, colours: Colours): string {
@@ -100,8 +105,8 @@ function summary({ seen }: TopLook, colours: Colours): string {
     .filter(([count, liveness]) => count > 0 || liveness === 'up')
     .map(([count, liveness]) => `${count} ${liveness}`)
   const ring = status.epoch === null ? 'no ring' : `epoch ${status.epoch}`
-  const sees = trouble === undefined ? 'sees' : 'saw'
-  return colours.dim(`${status.cluster}, ${ring}, as ${from} ${sees} it: ${counts.join(', ')}`)
+  const seenBy = trouble === undefined ? 'as seen by' : 'as last seen by'
+  return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${from}: ${counts.join(', ')}`)
 }
 
 /** The movements and intents, each with what it waits for on a line below. */
@@ -116,7 +121,7 @@ function moveLines(moves: TopAnswers['moves'], most: number, colours: Colours): 
   })
   const waits = moves.moves.map(({ copies, waitsFor }) => {
     const stuck = copies.flatMap((copy) => copy.waitsFor)
-    if (stuck.length > 0) return `waits for ${stuck.join('; ')}`
+    if (stuck.length > 0) return `waiting for ${stuck.join('; ')}`
     // A copy that goes on is what a movement usually waits for.
     return copies.length > 0 ? null : waitsFor
   })
@@ -126,7 +131,7 @@ function moveLines(moves: TopAnswers['moves'], most: number, colours: Colours): 
     const why = reasons[i] ?? null
     return why === null ? [line] : [line, `  ${why}`]
   })
-  return section(`Movements: ${reasons.length}`, lines, most, colours)
+  return section(`Ring changes: ${reasons.length}`, lines, most, colours)
 }
 
 function lockLines({ locks }: TopAnswers, now: number, most: number, colours: Colours): string[] {
@@ -140,7 +145,7 @@ function lockLines({ locks }: TopAnswers, now: number, most: number, colours: Co
       note,
     ]
   })
-  const count = `${rows.length}${rows.length === PAGE ? ' and more' : ''}`
+  const count = `${rows.length}${rows.length === PAGE ? ' or more' : ''}`
   return section(`Locks: ${count}`, trimmedLines(rows), most, colours)
 }
 
@@ -154,9 +159,9 @@ function notesOf({ seen, answers, now }: TopLook): ReadonlyMap<string, string> {
     if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
   for (const { copies } of answers?.moves.moves ?? [])
     for (const { hostId = '', fraction } of copies)
-      add(hostId, `copies, ${(fraction * 100).toFixed(0)}%`)
+      add(hostId, `streaming, ${(fraction * 100).toFixed(0)}%`)
   for (const { hostId, for: reason } of seen.status?.waitingFor ?? [])
-    if (!notes.has(hostId)) add(hostId, `awaited: ${reason}`)
+    if (!notes.has(hostId)) add(hostId, `pending: ${reason}`)
   return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))
 }
 
@@ -166,7 +171,7 @@ function keysLine({ order, isReversed, now }: TopLook, colours: Colours): string
     const text = `${key} ${name}`
     return key === order ? colours.inverse(` ${text}${isReversed ? ' \u2191' : ''} `) : text
   })
-  return `Sort: ${orders.join('  ')}   \u2191\u2193 scroll   q end   ${clockTime(now).slice(0, 8)}`
+  return `Sort: ${orders.join('  ')}   \u2191\u2193 scroll   q quit   ${clockTime(now).slice(0, 8)}`
 }
 
 function section(

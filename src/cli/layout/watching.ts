@@ -52,6 +52,11 @@ export async function watchCluster(watching: WatchOptions): Promise<void> {
   await Promise.all([watcher.listen(), watcher.poll()])
 }
 
+/** A short reason for the status line. The full error would add advice that does not fit there. */
+function describeFailure(url: string, thrown: unknown): string {
+  return isUnanswered(thrown) ? `no valid response from ${shortUrl(url)}` : errorText(thrown)
+}
+
 class Watcher {
   private readonly watching: WatchOptions
   private seen: WatchedCluster = { status: undefined, from: '', events: [], trouble: undefined }
@@ -86,7 +91,8 @@ class Watcher {
       }
     } catch (thrown) {
       // An agent that only refuses the stream still answers the poll.
-      if (!stop.aborted && isUnanswered(thrown)) this.change({ trouble: errorText(thrown) })
+      if (!stop.aborted && isUnanswered(thrown))
+        this.change({ trouble: describeFailure(url, thrown) })
     }
   }
 
@@ -131,7 +137,7 @@ class Watcher {
       // Only now: an agent that gives no more than its status leaves the rest of the picture out of date.
       if (this.seen.trouble !== undefined) this.change({ trouble: undefined })
     } catch (thrown) {
-      this.change({ trouble: errorText(thrown) })
+      this.change({ trouble: describeFailure(url, thrown) })
     }
   }
 

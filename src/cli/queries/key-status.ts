@@ -4,6 +4,8 @@ import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryptio
 import { ask } from '../client/api.js'
 import type { CommandContext } from '../command-context.js'
 import { natural } from '../../base/natural.js'
+import { formatProblems } from '../layout/doctor.js'
+import { getTextFormat } from './print-answer.js'
 import { trimmedLines } from '../layout/table.js'
 import { targetOf } from '../local/target.js'
 import type { QueryOptions } from '../asking.js'
@@ -32,18 +34,19 @@ export async function keyStatus(options: QueryOptions, context: CommandContext):
   const findings = doctor.findings.filter(({ code = '' }) => OF_KEYS.test(code))
   const lines = options.json
     ? [JSON.stringify({ nodes, findings }, null, 2)]
-    : statusLines(allShown(nodes), allShown(findings))
+    : [
+        ...statusLines(allShown(nodes)),
+        ...(findings.length === 0 ? [] : ['']),
+        ...formatProblems(allShown(findings), url, getTextFormat(context.out)),
+      ]
   context.out.write(`${lines.join('\n')}\n`)
 }
 
 function statusLines(
   nodes: readonly { name: string; liveness: string; encryption: string; keys: readonly string[] }[],
-  findings: readonly { what: string; next: string }[],
 ): string[] {
   const rows = nodes.map(({ name, liveness, encryption, keys }) => {
     return [name, liveness, encryption, keys.length === 0 ? '-' : keys.join(' ')]
   })
-  const table = trimmedLines([['Node', '', 'Encryption', 'Keys'], ...rows])
-  const notes = findings.flatMap(({ what, next }) => ['', `${what}.`, next])
-  return [...table, ...notes]
+  return trimmedLines([['Node', 'State', 'Encryption', 'Keys'], ...rows])
 }

@@ -4,8 +4,13 @@ import type { RouteInput } from '../../client/question.js'
 import type { Route } from '../../client/routes.js'
 import type { QueryOptions } from '../asking.js'
 import { asked, type CheckedAnswer } from '../client/api.js'
-import type { CommandContext } from '../command-context.js'
+import type { CommandContext, Output } from '../command-context.js'
+import type { TextFormat } from '../layout/advice.js'
 import { targetOf } from '../local/target.js'
+
+export function getTextFormat({ terminal, columns, style }: Output): TextFormat {
+  return { columns: terminal ? columns : Infinity, style }
+}
 
 /** Prints the answer as it came with --json, else as `layout` makes it. @returns the answer */
 export async function printAnswer<R extends Route>(
@@ -13,13 +18,17 @@ export async function printAnswer<R extends Route>(
   given: RouteInput<R>,
   options: QueryOptions,
   context: CommandContext,
-  layout: (answer: CheckedAnswer<R>['answer'], url: string) => readonly string[],
+  layout: (
+    answer: CheckedAnswer<R>['answer'],
+    url: string,
+    format: TextFormat,
+  ) => readonly string[],
 ): Promise<CheckedAnswer<R>['answer']> {
   const url = targetOf(options.api, context)
   const { body, answer } = await asked(url, route, given)
   const text = options.json
     ? JSON.stringify(body, null, 2)
-    : layout(allShown(answer), url).join('\n')
+    : layout(allShown(answer), url, getTextFormat(context.out)).join('\n')
   context.out.write(`${text}\n`)
   return answer
 }

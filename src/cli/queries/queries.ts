@@ -24,7 +24,7 @@ interface CopiesOptions extends QueryOptions {
 }
 
 type EventOptions = QueryOptions & { since?: string; all?: true }
-type StatusOptions = CopiesOptions & Selection & { resolveIp?: true; watch?: true }
+type StatusOptions = CopiesOptions & Selection & { resolveIp?: true; watch?: true; versions?: true }
 type RingOptions = CopiesOptions & { resolveIp?: true; draw?: true }
 type EndpointOptions = CopiesOptions & { hex?: true }
 
@@ -34,17 +34,18 @@ export async function status(
   context: CommandContext,
 ): Promise<void> {
   if (options.watch && keyspace !== undefined)
-    throw wrongUse('--watch shows the whole cluster: leave KEYSPACE away, or --watch.')
+    throw wrongUse('--watch cannot be combined with KEYSPACE.')
   const { api, replication } = options
   const names = options.resolveIp === true
   // Text is made of an answer whose invisible characters are escaped.
   const only = chosenBy(options.json ? options : allShown(options))
   const tags = options.tag !== undefined
+  const versions = options.versions === true
   if (options.watch && !options.json && context.out.terminal) {
     const { watchStatus } = await import('./status-watch.js')
     return watchStatus(
       choosing(options, context),
-      { names, api, selection: { only, tags } },
+      { names, api, selection: { only, tags, versions } },
       context,
     )
   }
@@ -56,7 +57,7 @@ export async function status(
     return
   }
   const effective = keyspace !== undefined
-  const look = { names, only, tags, api, effective, colours: coloursFor(context) }
+  const look = { names, only, tags, versions, api, effective, colours: coloursFor(context) }
   exactly(context.out).write(`${statusFor(context.out, allShown(answer), look).join('\n')}\n`)
 }
 
@@ -66,10 +67,10 @@ export async function ring(
   context: CommandContext,
 ): Promise<void> {
   const given = { keyspace, replication: options.replication }
-  await printAnswer('GET /v1/ring', given, options, context, (found) =>
+  await printAnswer('GET /v1/ring', given, options, context, (found, _, { columns }) =>
     options.draw
       ? drawnRing(found, context.out.columns)
-      : ringLines(found, options.resolveIp === true),
+      : ringLines(found, options.resolveIp === true, columns),
   )
 }
 
@@ -117,8 +118,8 @@ export async function explainNode(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await printAnswer('GET /v1/explain/:node', { node }, options, context, (story, url) =>
-    storyLines(story, shortUrl(url), context.wall(), coloursFor(context)),
+  await printAnswer('GET /v1/explain/:node', { node }, options, context, (story, url, format) =>
+    storyLines(story, shortUrl(url), context.wall(), coloursFor(context), format),
   )
 }
 
@@ -136,7 +137,7 @@ export async function explainDatabases(
   const { databaseLines } = await import('../layout/database.js')
   await printAnswer('GET /v1/databases', {}, options, context, ({ databases }) =>
     databases.length === 0
-      ? ['No Patroni keeps a database here: see docs/postgresql.md.']
+      ? ['No Patroni database is registered. See docs/postgresql.md.']
       : databases.flatMap((story) =>
           databaseLines(story, context.wall(), coloursFor(context)).slice(0, 1),
         ),

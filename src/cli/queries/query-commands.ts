@@ -25,32 +25,36 @@ export function queryCommands(program: Command, context: CommandContext): void {
 }
 
 function statusCommand(program: Command, context: CommandContext): void {
-  query<Selection & { resolveIp?: true; watch?: true; replication?: string }>(
+  query<Selection & { resolveIp?: true; watch?: true; versions?: true; replication?: string }>(
     program,
     'status',
-    'which nodes there are, and which are up',
+    'list the nodes with their state, load and ownership',
     (queries, options, [keyspace]) => queries.status(keyspace, options, context),
   )
     .argument('[keyspace]', KEYSPACE)
     .addOption(replicationOption())
-    .option('-r, --resolve-ip', 'names instead of addresses')
+    .option('-r, --resolve-ip', 'show node names instead of addresses')
+    .option('--versions', 'show the version of each node')
     .addOption(tagOption())
     .addOption(stateOption())
-    .option('-w, --watch', 'repaint as things change, until Ctrl-C')
+    .option('-w, --watch', 'update the table continuously, until Ctrl-C')
     .addHelpText('after', STATUS_NOTES)
 }
 
 const STATUS_NOTES = `
-The layout is that of nodetool status. The first letter is U (up), D (down) or ? (suspected). The
-last line says whether the cluster has settled, or which nodes it waits for; only this line names
-nodes that left. Owns is the share of the ring by a node's own tokens; with KEYSPACE it is the
-share of all keys of which the node keeps a copy. You can give --tag and --state several times; the
-last line always counts the whole cluster.
+The layout matches nodetool status. The first letter is U (up), D (down) or ? (suspected). The
+last line summarizes the whole cluster, whatever --tag and --state select. "Settled" means that
+all nodes agree and no change is pending. If there is a problem, run murmur doctor.
+
+Owns is the share of the ring that a node's tokens cover. With KEYSPACE it is the effective
+ownership, which counts all replicas. With --versions, ? marks a node that reports no version,
+such as one running 0.1.0. --tag and --state can be repeated.
 
 Examples:
   murmur status
   murmur status orders --replication dc1=3
   murmur status -r --watch
+  murmur status --versions
   murmur status --tag role=db --state down
   murmur status --api 10.0.0.2:7980
   murmur status --json | jq -r '.nodes[] | select(.liveness != "up") | .name'
@@ -60,15 +64,15 @@ function topCommand(program: Command, context: CommandContext): void {
   query<object>(
     program,
     'top',
-    'the cluster live: what is wrong, nodes, what moves, locks',
+    'show a live view of problems, nodes, ring changes and locks',
     (queries, options) => queries.top(options, context),
   ).addHelpText('after', TOP_NOTES)
 }
 
 const TOP_NOTES = `
-The first line says that all is well, or what the gravest problem is; the next one says what to do.
-A letter sorts the nodes, the same letter again reverses the order, and the arrows scroll. q or
-Ctrl-C ends the command. Into a pipe it prints once.
+The first lines show the most serious problem, its impact and the first step to fix it. Press a
+letter to sort the nodes, the same letter to reverse the order, the arrow keys to scroll, and q or
+Ctrl-C to quit. If the output is not a terminal, it is printed once.
 
 Examples:
   murmur top
@@ -76,26 +80,24 @@ Examples:
 `
 
 function repairCommands(program: Command, context: CommandContext): void {
-  const repair = program
-    .command('repair')
-    .description('the automatic repair of copies, and its progress')
+  const repair = program.command('repair').description('inspect or trigger anti-entropy repair')
   query(
     repair,
     'status',
-    'how far copies are proved equal, and which nodes may lack rows',
+    'show when each keyspace was last repaired, and which nodes missed writes',
     (queries, options) => queries.repair(options, context),
   ).addHelpText('after', REPAIR_NOTES)
-  query(repair, 'now', 'compare copies before their turn', async (_, options, [keyspace]) => {
+  query(repair, 'now', 'start a repair ahead of schedule', async (_, options, [keyspace]) => {
     const { repairNow } = await import('./repair-now.js')
     await repairNow(keyspace, options, context)
   })
-    .argument('[keyspace]', 'whose copies; all of them when absent')
+    .argument('[keyspace]', 'the keyspace to repair (default: all)')
     .addHelpText('after', HASTEN_NOTES)
 }
 
 const HASTEN_NOTES = `
-Copies are compared all the time, beginning with those that were compared longest ago. This command
-only moves some of them to the front, for example before a backup. You never need it.
+Repair runs continuously, starting with the ranges that were repaired longest ago. This command
+moves a keyspace to the front of that queue, for example before a backup. It is never required.
 
 Examples:
   murmur repair now
@@ -103,9 +105,9 @@ Examples:
 `
 
 const REPAIR_NOTES = `
-You need not schedule repairs. A node that was away gets the rows that it missed as soon as it is
-back; until it has them, other nodes are asked first. Rows counts the rows that it still lacks; a +
-means that it missed more rows, whose keys are not known.
+You do not have to schedule repairs. A node that was down receives the writes that it missed as
+soon as it returns, and reads prefer other replicas until then. "Missed rows" counts the rows that
+it still needs; a + means that it also missed rows whose keys were not recorded.
 
 Examples:
   murmur repair status
@@ -116,25 +118,24 @@ Examples:
 function tagCommands(program: Command, context: CommandContext): void {
   const tag = program
     .command('tag')
-    .description('tags of nodes, such as their role')
+    .description('manage node tags, such as role=db')
     .addHelpText('after', TAG_NOTES)
-  query<object>(tag, 'set', 'give the asked agent tags', async (_, options, pairs) => {
+  query<object>(tag, 'set', 'set tags on the agent', async (_, options, pairs) => {
     const { setTags } = await import('./tags.js')
     await setTags(pairs, options, context)
-  }).argument('<key=value...>', 'such as role=db')
-  query<object>(tag, 'list', 'the tags of all nodes', async (_, options) => {
+  }).argument('<key=value...>', 'the tags to set, such as role=db')
+  query<object>(tag, 'list', 'list the tags of all nodes', async (_, options) => {
     const { listTags } = await import('./tags.js')
     await listTags(options, context)
   })
-  query<object>(tag, 'delete', 'take tags back', async (_, options, keys) => {
+  query<object>(tag, 'delete', 'delete tags from the agent', async (_, options, keys) => {
     const { deleteTags } = await import('./tags.js')
     await deleteTags(keys, options, context)
-  }).argument('<key...>', 'such as role')
+  }).argument('<key...>', 'the keys to delete, such as role')
 }
 
 const TAG_NOTES = `
-All agents see a tag at once. It lasts until the agent of its node ends: set it again after a
-restart.
+Gossip spreads tags to all agents. Tags are not stored on disk: set them again after a restart.
 
 Examples:
   murmur tag set role=db --api n3
@@ -147,7 +148,7 @@ function explainCommand(program: Command, context: CommandContext): void {
   query<object>(
     program,
     'explain',
-    'why a node is seen as it is: accusers, phi, times; or who holds a lock, or leads a database',
+    'explain the state of a node, a lock or a Patroni database',
     async (queries, options, [node = '', name]) => {
       if (name === undefined && node === 'database')
         return queries.explainDatabases(options, context)
@@ -158,34 +159,31 @@ function explainCommand(program: Command, context: CommandContext): void {
       return explainLock(name, options, context)
     },
   )
-    .argument('<node>', 'its name, host id or address; or the word lock or database')
-    .argument('[name]', 'of a lock or a database, after that word')
+    .argument('<node>', 'a node name, host ID or address, or the word lock or database')
+    .argument('[name]', 'the name of the lock or database')
     .addHelpText(
       'after',
       `
 Examples:
   murmur explain n3
-  murmur explain n3 --api n2                 what n2 makes of it
+  murmur explain n3 --api n2                 as seen by n2
   murmur explain n3 --json | jq '.evidence[] | select(.phi != null)'
-  murmur explain lock nightly-report         who holds it, who waits, what each voter says
-  murmur explain database shop               which PostgreSQL takes writes, and why it is that one
+  murmur explain lock nightly-report         holder, waiters and the state at each voter
+  murmur explain database shop               the current primary and past failovers
 `,
     )
 }
 
-const EXPLAINED = 'Give one node, or the word lock or database and a name: murmur explain lock NAME'
+const EXPLAINED = 'Too many arguments. Expected NODE, lock NAME, or database NAME.'
 
 function plainQueries(program: Command, context: CommandContext): void {
-  query<{ tokens?: true }>(program, 'info', 'about the asked agent itself', (queries, options) =>
+  query<{ tokens?: true }>(program, 'info', 'show details of one agent', (queries, options) =>
     queries.info(options, context),
   )
-    .option('-T, --tokens', 'all its tokens, one a line')
+    .option('-T, --tokens', 'list all its ring tokens')
     .addHelpText('after', '\nExamples:\n  murmur info\n  murmur info -T --api n2\n')
-  query<object>(
-    program,
-    'gossipinfo',
-    'what the asked agent knows of every node',
-    (queries, options) => queries.gossipinfo(options, context),
+  query<object>(program, 'gossipinfo', 'show the gossip state of every node', (queries, options) =>
+    queries.gossipinfo(options, context),
   ).addHelpText(
     'after',
     "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo --json | jq '.members[].facts'\n",
@@ -193,15 +191,15 @@ function plainQueries(program: Command, context: CommandContext): void {
   query<object>(
     program,
     'failuredetector',
-    'phi of every node the asked agent observes',
+    'show the suspicion level (phi) of each monitored node',
     (queries, options) => queries.failuredetector(options, context),
   ).addHelpText('after', PHI_NOTES)
 }
 
 const PHI_NOTES = `
-phi says how improbable the current silence of a live node would be: at 1 it happens one time in
-ten, at 8 almost never. Each node is observed by a few others; if the asked agent is none of them,
-phi is ?.
+Phi measures how unlikely the current silence of a live node would be: 1 means one time in ten,
+and 8 almost never. Each node is monitored by a few others. Phi is ? for a node that this agent
+does not monitor.
 
 Examples:
   murmur failuredetector
@@ -212,20 +210,20 @@ function healthCommand(program: Command, context: CommandContext): void {
   query<{ all?: true }>(
     program,
     'health',
-    'whether the asked agent is ready, or all are, with an exit status',
+    'check whether agents are ready (exit status 0 or 1)',
     async (_, options) => {
       const { health } = await import('./health.js')
       await health(options, context)
     },
   )
-    .option('--all', 'ask every agent that the asked one knows')
+    .option('--all', 'check every agent in the cluster')
     .addHelpText('after', HEALTH_NOTES)
 }
 
 const HEALTH_NOTES = `
-Prints one line for each agent. The exit status is 0 if all are up and ready, else 1. If the API of
-an agent listens only on its own host, it cannot be asked from elsewhere: then gossip decides, and
-the line says so. For dangers to the data use murmur doctor --exit-code.
+Prints one line per agent. The exit status is 0 if all are up and ready, otherwise 1. If an agent's
+API cannot be reached from this host, its gossip state is used instead, and the line says so. To
+check for risks to data, use murmur doctor --exit-code.
 
 Examples:
   murmur health --all
@@ -236,15 +234,15 @@ function eventsCommand(program: Command, context: CommandContext): void {
   query<{ since?: string; all?: true }>(
     program,
     'events',
-    'follow the events of the asked agent, line by line',
+    'stream the events of an agent, one per line',
     (queries, options) => queries.events(options, context),
   )
     .option('--all', 'include debug events; --json always includes them')
-    .option('--since <ID>', 'begin after this event id (the id of a line of --json)')
+    .option('--since <ID>', 'start after this event (the id field of --json)')
     .addHelpText(
       'after',
       `
-After a broken connection the command continues with the next event. Ctrl-C ends it.
+If the connection breaks, the command reconnects and resumes with the next event. Ctrl-C stops it.
 
 Examples:
   murmur events
@@ -257,7 +255,7 @@ function goodbyeCommands(program: Command, context: CommandContext): void {
   query<{ ifSafe?: true; wait?: number }>(
     program,
     'leave',
-    'make a node leave: others forget it until it starts again',
+    'stop an agent and remove it from gossip (it keeps its ranges)',
     async (_, options, [node]) => {
       const { stopNode } = await import('./stopping.js')
       await stopNode('leave', node, options, context)
@@ -270,7 +268,7 @@ function goodbyeCommands(program: Command, context: CommandContext): void {
   query<{ ifSafe?: true; check?: true; wait?: number }>(
     program,
     'drain',
-    'stop a node without a false alarm: it comes back as the same node',
+    'stop an agent gracefully for a restart',
     async (_, options, [node]) => {
       const { sayWhetherSafe, stopNode } = await import('./stopping.js')
       if (options.check === true) await sayWhetherSafe(node, options, context)
@@ -280,30 +278,31 @@ function goodbyeCommands(program: Command, context: CommandContext): void {
     .argument('[node]', STOPPED)
     .option('--if-safe', IF_SAFE)
     .addOption(
-      new Option('--check', 'only ask whether it may stop now: exit status 0 if so').conflicts(
-        'ifSafe',
-      ),
+      new Option(
+        '--check',
+        'only check whether it is safe to stop (exit status 0 if so)',
+      ).conflicts('ifSafe'),
     )
     .addOption(waitOption('with --check or --if-safe'))
     .addHelpText('after', DRAIN_NOTES)
 }
 
 function waitOption(how: string): Option {
-  const says = `${how}: ask again until it may, for so long at most`
+  const says = `${how}: wait up to this long until it is safe to stop`
   return new Option('--wait <SECONDS>', says).argParser(seconds())
 }
 
-const IF_SAFE = 'refuse, with exit status 1, while the other nodes need it'
+const IF_SAFE = 'stop only if it is safe, otherwise exit with status 1'
 
-const STOPPED = 'name, host id or address; the asked agent itself when absent'
+const STOPPED = 'a node name, host ID or address (default: the agent at --api)'
 
 const OWNERS_STAY = `
-The agent of the node ends. Neither leave nor drain changes which node owns what; murmur
-decommission gives the ranges of a node to others first.
+This stops the agent. Neither leave nor drain changes ownership. To take a node out of the ring
+and stream its data to the others, use murmur decommission.
 `
 
 const LEAVE_NOTES = `${OWNERS_STAY}
-A member of the ring is not forgotten, for it still owns its ranges: the others show it as down.
+The others forget a node that is not in the ring. A ring member is shown as down until it restarts.
 
 Examples:
   murmur leave n5
@@ -311,9 +310,10 @@ Examples:
 `
 
 const DRAIN_NOTES = `${OWNERS_STAY}
-A node may stop if every range that it keeps has a majority without it in each datacenter, the ring
-can still change, and no rows are being copied to it or from it. Without --check and --if-safe the
-node stops in any case, and the command says what is missing until it is back.
+A node is safe to stop if, without it, every range has a quorum in each datacenter, the ring and
+the locks have a quorum, every service with several instances has a healthy one, and it takes part
+in no range movement. Without --check or --if-safe the node stops regardless, and the command
+reports what is unavailable until it returns.
 
 Examples:
   murmur drain n5

@@ -13,7 +13,7 @@ export function query<Options extends object>(
     .command(name)
     .description(description)
     .addOption(
-      new Option('--api <HOST:PORT>', 'the agent to ask; a URL or a name such as n2 will do too'),
+      new Option('--api <HOST:PORT>', 'the agent to query: an address, a URL or a local node name'),
     )
     .addOption(jsonOption())
     .action(actionOf(() => import('./queries.js'), work))

@@ -16,13 +16,13 @@ const STATES = ['normal', 'joining', 'leaving', 'moving', 'left']
 export function tagOption(): Option {
   return new Option(
     '--tag <KEY=VALUE>',
-    'only nodes with this tag; KEY alone: whatever its value',
+    'show only nodes with this tag; KEY alone matches any value',
   ).argParser(appended)
 }
 
 export function stateOption(): Option {
   const known = [...LIVENESS, ...STATES]
-  return new Option('--state <STATE>', 'only nodes in this state')
+  return new Option('--state <STATE>', 'show only nodes in this state')
     .choices(known)
     .argParser((given: string, before: readonly string[] | undefined) => {
       if (known.includes(given)) return appended(given, before)
@@ -52,7 +52,7 @@ export function chosenBy({
 function hasTag({ tags }: NodeStatus, asked: string): boolean {
   if (tags === undefined)
     throw new CommandFailure(
-      'The asked agent is too old to know tags: ask another one with --api HOST:PORT.',
+      'This agent is too old to support tags. Query another one with --api HOST:PORT.',
     )
   const [key = ''] = asked.split('=')
   const value = Object.hasOwn(tags, key) ? tags[key] : undefined

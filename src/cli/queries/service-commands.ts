@@ -3,34 +3,39 @@ import type { Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
 import { query } from './query.js'
 
-const ID = 'its id, as `murmur services --json` has it: NAME:PORT unless a program chose another'
+const ID = 'the instance ID: NAME:PORT, unless another was set at registration'
 
 export function serviceCommands(program: Command, context: CommandContext): void {
   query<{ tag?: string; watch?: true }>(
     program,
     'services',
-    'what runs beside the agents, and how it is',
+    'list service instances and their health',
     async (_, options, [name]) => {
       const { listServices } = await import('./services.js')
       await listServices(name, options, context)
     },
   )
-    .argument('[name]', 'only the services of this name')
-    .option('--tag <TAG>', 'only those with this tag')
-    .option('-w, --watch', 'follow the changes, line by line, until Ctrl-C')
+    .argument('[name]', 'show only instances of this service')
+    .option('--tag <TAG>', 'show only instances with this tag')
+    .option('-w, --watch', 'stream changes, one per line, until Ctrl-C')
     .addHelpText('after', SERVICES_NOTES)
   const service = program
     .command('service')
-    .description('a service beside the asked agent')
+    .description('register, drain or deregister a service instance')
     .addHelpText('after', SERVICE_NOTES)
-  query<object>(service, 'add', 'have the agent watch a service', async (_, options, words) => {
-    const { addService } = await import('./services.js')
-    await addService(words, options, context)
-  }).argument('<service...>', 'NAME:PORT, and what `--service` of an agent takes behind it')
+  query<object>(
+    service,
+    'add',
+    'register a service instance with the agent',
+    async (_, options, words) => {
+      const { addService } = await import('./services.js')
+      await addService(words, options, context)
+    },
+  ).argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
   const deeds = {
-    drain: 'let it get no new requests, and wait until balancers have heard of that',
-    resume: 'take that back',
-    remove: 'tell of it no more',
+    drain: 'stop sending new requests to an instance, and wait for load balancers to notice',
+    resume: 'return a drained instance to service',
+    remove: 'deregister a service instance',
   } as const
   for (const deed of ['drain', 'resume', 'remove'] as const)
     query<object>(service, deed, deeds[deed], async (_, options, [id = '']) => {
@@ -40,8 +45,8 @@ export function serviceCommands(program: Command, context: CommandContext): void
 }
 
 const SERVICES_NOTES = `
-A service is starting until its first check has passed, then up. Whoever asks for it by DNS or through the
-API gets only those that are up.
+An instance is starting until its first check passes, and then up. DNS and the discovery API
+return only instances that are up.
 
 Examples:
   murmur services

@@ -1,4 +1,5 @@
 /** `murmur services` and `murmur service`: what runs beside the agents, and how it is. */
+import { command, msg, renderMessage } from '../../base/message.js'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { natural } from '../../base/natural.js'
 import { allShown, shown } from '../../base/shown.js'
@@ -7,7 +8,6 @@ import { HEARD } from '../../cluster/reports/service-facts.js'
 import type { QueryOptions } from '../asking.js'
 import { ask, shortUrl } from '../client/api.js'
 import { followUntilStopped, MISSED } from '../client/follow.js'
-import { typedHere } from '../client/typed-here.js'
 import { coloursFor, exactly, type Colours, type CommandContext } from '../command-context.js'
 import { wrongUse } from '../failure.js'
 import { eventLine } from '../layout/event.js'
@@ -23,12 +23,13 @@ export async function listServices(
   context: CommandContext,
 ): Promise<void> {
   if (options.watch && options.tag !== undefined)
-    throw wrongUse('--watch shows all services, or those of NAME: leave --tag away, or --watch.')
+    throw wrongUse('--watch cannot be combined with --tag.')
   const url = targetOf(options.api, context)
   const isPart = name !== undefined || options.tag !== undefined
-  const none = isPart
-    ? typedHere('No such services. `murmur services` shows all.', options.api)
-    : 'No services. `murmur agent --service web:8080` tells of one.'
+  const hint = isPart
+    ? msg`No service matches. ${command('services')} lists all.`
+    : msg`No services are registered. Add one with ${command('service add web:8080')}.`
+  const none = renderMessage(hint, context.out.style)
   const print = (text: string): void => {
     exactly(context.out).write(`${text}\n`)
   }
@@ -62,7 +63,7 @@ function serviceLines(services: readonly ServiceLine[], none: string, colours: C
     return [name, state, address, node, tags.join(' '), words]
   })
   const [head = '', ...lines] = trimmedLines([
-    ['Service', 'State', 'Address', 'Node', 'Tags', 'Why'],
+    ['Service', 'State', 'Address', 'Node', 'Tags', 'Check output'],
     ...rows,
   ])
   return [
@@ -79,15 +80,15 @@ export async function addService(
 ): Promise<void> {
   const read = readService(words.join(' '))
   if (typeof read === 'string') throw wrongUse(`${read}.`)
-  const { command, ...body } = read
-  if (command !== undefined)
+  const { command: script, ...body } = read
+  if (script !== undefined)
     throw wrongUse(
-      'A command is run only if the agent was started with it: --service, or its file.',
+      'Script checks can be set only when the agent starts, with --service or in its configuration file.',
     )
   const url = targetOf(options.api, context)
   const id = idOf(read)
   await ask(url, 'PUT /v1/services/:id', { id, body })
-  const text = `The agent at ${shortUrl(url)} watches ${id}.`
+  const text = `Registered ${id} with the agent at ${shortUrl(url)}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
 }
 
@@ -106,9 +107,9 @@ export async function tellService(
   }
   if (deed === 'drain') await sleep(HEARD)
   const said = {
-    drain: 'gets no new requests, until it is started again or resumed',
-    resume: 'gets requests again while it is up',
-    remove: 'is told of no more',
+    drain: 'is drained. It gets no new requests until it is resumed or restarted',
+    resume: 'is back in service',
+    remove: 'is deregistered',
   }
   const text = `${shown(id)} ${said[deed]}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)

@@ -23,8 +23,8 @@ export async function watchStatus(
       stop: stop.signal,
       recent: true,
       changed: (seen: WatchedCluster) => {
-        const title = `murmur status --watch, asking ${seen.from}`
-        const picture = { ...look, seen, title, foot: ['Ctrl-C ends this.'] }
+        const title = `Cluster status as seen by ${seen.from}`
+        const picture = { ...look, seen, title, foot: ['Press Ctrl-C to quit.'] }
         screen.show((columns, rows) => pictureLines(picture, columns, rows, colours))
       },
     })

@@ -1,4 +1,5 @@
 /** `murmur leave` and `murmur drain`: stop a node, at once or only when the cluster can spare it. */
+import { command, msg } from '../../base/message.js'
 import { allShown } from '../../base/shown.js'
 import type { StoppingAnswer } from '../../client/answers.js'
 import { ask, asked, isUnanswered, shortUrl, SILENT_LOOKS } from '../client/api.js'
@@ -23,16 +24,16 @@ export async function stopNode(
 ): Promise<void> {
   const { ifSafe = false, wait = 0, json } = options
   if (options.wait !== undefined && !ifSafe)
-    throw wrongUse('--wait needs --if-safe: without it the node stops at once.')
-  const url = await urlOf(node, ifSafe ? `${how} --if-safe` : how, options, context)
+    throw wrongUse('--wait requires --if-safe. Without it the node stops immediately.')
+  const url = await urlOf(node, ifSafe ? [how, '--if-safe'] : [how], options, context)
   // An old agent ignores the parameter `safe` and would stop. This question fails there: it has no such route.
   if (ifSafe) checkSafe(await stoppingWithin(url, wait, context))
   const { body, answer } = await asked(url, `POST /v1/${how}`, ifSafe ? { safe: true } : {})
   const { reasons } = allShown(answer)
-  const says = how === 'leave' ? 'leaves' : 'drains'
+  const says = how === 'leave' ? 'leaving' : 'draining'
   const text = [
-    `The agent at ${shortUrl(url)} ${says} and ends; the others hear of it at once.`,
-    ...reasons.map(({ what }) => `Until it is back: ${what}.`),
+    `The agent at ${shortUrl(url)} is ${says} and will exit. The other nodes are notified.`,
+    ...reasons.map(({ what }) => `Warning, until it returns: ${what}.`),
   ]
   context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)
 }
@@ -43,13 +44,13 @@ export async function sayWhetherSafe(
   options: StopOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = await urlOf(node, 'drain --check', options, context)
+  const url = await urlOf(node, ['drain', '--check'], options, context)
   const answer = await stoppingWithin(url, options.wait ?? 0, context)
   if (options.json) context.out.write(`${JSON.stringify(answer, null, 2)}\n`)
   checkSafe(answer)
   if (options.json) return
   const shown = allShown(answer)
-  context.out.write(`${shown.node} may stop now.\n${endingText(shown.locks)}`)
+  context.out.write(`${shown.node} is safe to stop.\n${endingText(shown.locks)}`)
 }
 
 /** What ends with the agent, though the cluster can spare it. */
@@ -57,27 +58,27 @@ function endingText(locks: StoppingAnswer['locks']): string {
   if (locks === undefined || locks.count === 0) return ''
   const more = locks.count - locks.names.length
   const names = locks.names.join(', ') + (more > 0 ? ` and ${more} more` : '')
-  return `Its stop ends what runs under ${locks.count === 1 ? 'the lock' : 'the locks'} ${names}.\n`
+  return `Stopping it releases ${locks.count === 1 ? 'lock' : 'locks'} ${names} and ends the work under ${locks.count === 1 ? 'it' : 'them'}.\n`
 }
 
-/** @param command what is advised for the host of the node: it must stop the node no sooner than this call would */
+/** @param args the command to suggest for the node's host, which must be as cautious as this call */
 async function urlOf(
   node: string | undefined,
-  command: string,
+  args: readonly string[],
   { api, wait }: StopOptions,
   context: CommandContext,
 ): Promise<string> {
   const target = targetOf(api, context)
   if (node === undefined) return target
-  return urlOfNode(target, node, wait === undefined ? command : `${command} --wait ${wait}`)
+  return urlOfNode(target, node, wait === undefined ? args : [...args, '--wait', String(wait)])
 }
 
 /** @throws {CommandFailure} with the reasons when the node may not stop */
 function checkSafe(answer: StoppingAnswer): void {
   if (answer.safe) return
   throw new CommandFailure(
-    `${allShown(answer).node} may not stop now: ${reasonsIn(answer)}. \`murmur doctor\` says ` +
-      'what is wrong.',
+    msg`${allShown(answer).node} is not safe to stop: ${reasonsIn(answer)}. Run ${command('doctor')}
+      for details.`,
   )
 }
 
@@ -114,10 +115,10 @@ async function stoppingWithin(
       silent = 0
       // Ctrl-C is no consent: what follows the wait is the end of the node.
       if (answer.safe && wait.isGivenUp)
-        throw new CommandFailure('Nothing was stopped: the wait was broken off.')
+        throw new CommandFailure('Interrupted. The node was not stopped.')
       if (answer.safe || isLast) return answer
       const why = reasonsIn(answer)
-      if (why !== said) context.err.write(`Not yet: ${why}.\n`)
+      if (why !== said) context.err.write(`Not safe yet: ${why}.\n`)
       said = why
       await pause(PAUSE_MS, stop.signal)
     }
@@ -145,8 +146,8 @@ async function stopping(url: string): Promise<StoppingAnswer> {
 /** For agents of an earlier release, of which there are some during every rolling upgrade. */
 function tooOldToSay(url: string): CommandFailure {
   return new CommandFailure(
-    `The agent at ${shortUrl(url)} is too old to say whether it may stop: see that ` +
-      '`murmur status` shows every node up and `murmur moves` no movement, ' +
-      'then stop it without asking.',
+    msg`The agent at ${shortUrl(url)} is too old to check whether it is safe to stop. Make sure that
+      ${command('status')} shows every node up and ${command('moves')} shows no movement, then stop
+      it without the check.`,
   )
 }

@@ -21,12 +21,13 @@ export async function setTags(
 ): Promise<void> {
   const tags = pairs.map((pair): [string, string] => {
     const [key = ''] = pair.split('=')
-    if (!pair.includes('=')) throw wrongUse(`${shown(pair)} is no tag: give KEY=VALUE, as role=db.`)
+    if (!pair.includes('='))
+      throw wrongUse(`Invalid tag ${shown(pair)}: expected KEY=VALUE, such as role=db.`)
     return [checkedKey(key), pair.slice(key.length + 1)]
   })
   const url = targetOf(options.api, context)
   for (const [key, body] of tags) await ask(url, 'PUT /v1/facts/:key', { key: TAG + key, body })
-  const text = `The agent at ${shortUrl(url)} has ${pairs.map(shown).join(', ')}; all hear of it.`
+  const text = `Set ${pairs.map(shown).join(', ')} on the agent at ${shortUrl(url)}.`
   exactly(context.out).write(
     `${options.json ? JSON.stringify({ set: Object.fromEntries(tags) }) : text}\n`,
   )
@@ -41,7 +42,7 @@ export async function deleteTags(
   const url = targetOf(options.api, context)
   for (const key of keys.map(checkedKey))
     await ask(url, 'DELETE /v1/facts/:key', { key: TAG + key })
-  const text = `The agent at ${shortUrl(url)} has ${keys.join(', ')} no longer.`
+  const text = `Deleted ${keys.join(', ')} from the agent at ${shortUrl(url)}.`
   exactly(context.out).write(`${options.json ? JSON.stringify({ deleted: keys }) : text}\n`)
 }
 
@@ -49,7 +50,9 @@ export async function deleteTags(
 export async function listTags(options: QueryOptions, context: CommandContext): Promise<void> {
   const { nodes } = await ask(targetOf(options.api, context), 'GET /v1/status', {})
   if (nodes.some(({ tags }) => tags === undefined))
-    throw new CommandFailure('The asked agent is too old to know tags: ask another one.')
+    throw new CommandFailure(
+      'This agent is too old to support tags. Query another one with --api HOST:PORT.',
+    )
   const tagged = nodes
     .filter(({ state, tags = {} }) => state !== 'left' && Object.keys(tags).length > 0)
     .map(({ name, hostId, tags = {} }) => ({ name, hostId, tags }))
@@ -63,5 +66,5 @@ export async function listTags(options: QueryOptions, context: CommandContext): 
 
 function checkedKey(key: string): string {
   if (KEY.test(key)) return key
-  throw wrongUse(`${shown(key)} is no name of a tag: letters, digits, _, . and -, at most 60.`)
+  throw wrongUse(`Invalid tag key ${shown(key)}: use at most 60 letters, digits, _, . and -.`)
 }

@@ -1,5 +1,5 @@
 /** Finds the agent of another node than the asked one. */
-import { shellWord } from '../../base/shell-word.js'
+import { command, msg, remoteCommand } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import { apiToken } from '../../agent/api/own-token.js'
 import { doorOf, isGuessed } from '../../client/doors.js'
@@ -12,30 +12,34 @@ import { CommandFailure } from '../failure.js'
  *
  * @param asked the URL of an agent that knows the node
  * @param called the name, host id or address of the node
- * @param command the command to type on the host of the node, where its agent cannot be asked from here
+ * @param args the command to type on the host of the node, where its agent cannot be asked from here
  * @throws {CommandFailure} where the node is down, or cannot be asked from here
  */
-export async function urlOfNode(asked: string, called: string, command: string): Promise<string> {
+export async function urlOfNode(
+  asked: string,
+  called: string,
+  args: readonly string[],
+): Promise<string> {
   const { hostId } = await ask(asked, 'GET /v1/explain/:node', { node: called })
   const table = await ask(asked, 'GET /v1/gossip', {})
   const member = table.members.find((each) => each.hostId === hostId)
   const name = shown(member?.name ?? called)
   if (member?.gone !== null || member.liveness === 'down')
     throw new CommandFailure(
-      `${name} is not there: \`murmur explain ${shellWord(name)}\` says since when.`,
+      msg`${name} is not running. Run ${command('explain', name)} for details.`,
     )
   const door = doorOf(member, table, asked)
   if ('closed' in door)
     throw new CommandFailure(
-      `${name} cannot be asked from here, ${door.closed}: type \`murmur ${command}\` on its host, ` +
-        `or \`murmur ${command} --api HOST:PORT\` with the address of its API.`,
+      msg`Cannot reach ${name} from here: ${door.closed}. Run ${remoteCommand('', ...args)} on its
+        host, or ${command('', ...args, '--api', 'HOST:PORT')} with the address of its API.`,
     )
   if (!member.self && isGuessed(door.url) && apiToken() !== undefined)
     await ask(door.url, 'GET /livez', {}, { withoutToken: true })
   const info = await ask(door.url, 'GET /v1/info', {})
   if (info.hostId === hostId) return door.url
   throw new CommandFailure(
-    `${shortUrl(door.url)}, where the API of ${name} was, is that of ${shown(info.name)} now: ` +
-      `nothing was done; name the right one with --api HOST:PORT.`,
+    `${shortUrl(door.url)} now belongs to ${shown(info.name)}, not to ${name}. Nothing was done. ` +
+      'Specify the right agent with --api HOST:PORT.',
   )
 }

@@ -49,6 +49,24 @@ export function wrap(line: string, width: number): string[] {
   })
 }
 
+/**
+ * Wraps a paragraph with a hanging indent. Nothing is cut, and a command in backticks is not broken,
+ * so that it can be copied: if it is too long, it gets a line of its own.
+ *
+ * @param prefix starts the first line; the other lines are indented by its width
+ */
+export function wrapParagraph(text: string, width: number, prefix = ''): string[] {
+  const indent = visibleLength(prefix)
+  const lines: string[] = []
+  for (const word of text.match(/(?:`[^`]*`|[^ ])+/g) ?? []) {
+    const longer = `${lines.at(-1) ?? ''} ${word}`
+    if (lines.length > 0 && indent + visibleLength(longer) <= width)
+      lines[lines.length - 1] = longer
+    else lines.push(word)
+  }
+  return lines.map((line, index) => (index === 0 ? prefix : ' '.repeat(indent)) + line)
+}
+
 /** The columns that a line takes. */
 export function visibleLength(line: string): number {
   if (SIMPLE.test(line)) return line.length

@@ -88,6 +88,8 @@ function silence({ silentSince }: LiveState, { self }: View): Headline | undefin
   return {
     says: `${self.name} has not answered since ${momentOf(silentSince, Date.now())}.`,
     next: 'This page shows its last state. Ask another agent, above.',
+    impact: '',
+    steps: [],
     code: '',
     grave: true,
     findings: [],

@@ -1,7 +1,7 @@
 /** One node: when it was away and why, whether it may stop, and the evidence in order. */
 import { absencesIn, thereSince, type TimeAway } from './absences.js'
 import type { EvidenceLine } from '../../client/answers.js'
-import { phiText } from '../../cli/layout/phi.js'
+import { describeSuspicion, phiText } from '../../cli/layout/phi.js'
 import { duration } from '../../cli/layout/time.js'
 import { decommission, forget, remove, replace, stop, type Draft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
@@ -45,7 +45,7 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         {(story?.evidence ?? []).map((line) => (
           <li key={`${line.time} ${line.kind} ${line.by ?? ''}`} class={line.kind}>
             <time>{momentOf(line.time, view.time)}</time> <strong>{line.kind}</strong> {line.detail}
-            {line.phi !== null && <span class="soft"> (phi {phiText(line.phi)})</span>}
+            {line.phi !== null && <span class="soft"> ({describeSuspicion(line.phi)})</span>}
           </li>
         ))}
       </ol>

@@ -459,7 +459,7 @@ export class FailureDetector {
       counters.add('verdicts.postponed')
       return suspicions.postpone(row, now, ISOLATED_WAIT)
     }
-    const detail = 'the suspicion was not refuted, and two last pings went unanswered'
+    const detail = 'the suspicion was not refuted, and two final pings went unanswered'
     this.down(row, incarnation, suspicions.accusers(row), now, detail)
   }
 
@@ -498,7 +498,7 @@ export class FailureDetector {
     if (isGone(state)) return
     if (state === 'alive') return this.members.set(row, 'alive', incarnation, now)
     if (state === 'suspect' && !this.settings.lifeProof) return
-    this.revive(row, incarnation, now, `spoke for itself, incarnation ${incarnation}`)
+    this.revive(row, incarnation, now, `responded directly, incarnation ${incarnation}`)
   }
 
   private revive(row: RowNumber, incarnation: Incarnation, now: Millis, detail: string): void {
@@ -619,7 +619,7 @@ export class FailureDetector {
     if (held.state === 'alive')
       for (const by of claim.accusers) roster.noteAccuser(row, by, 'suspect', now)
     const isAnnounced = this.suspicions.stopping.has(row)
-    const detail = isAnnounced ? 'it announced that it stops' : roster.reason(claim.accusers)
+    const detail = isAnnounced ? 'it announced its shutdown' : roster.reason(claim.accusers)
     this.down(row, claim.incarnation, claim.accusers, now, detail)
   }
 

@@ -133,7 +133,7 @@ export class Life {
     if (claim.incarnation >= INCARNATION_MAX) return this.reborn(now)
     members.set(SELF, 'alive', claim.incarnation + 1, now)
     const { name, hostId } = members.identity(SELF)
-    const detail = `others held it for ${claim.state === 'down' ? 'down' : 'suspected'}`
+    const detail = `other nodes reported it as ${claim.state === 'down' ? 'down' : 'suspected'}`
     evidence.note(hostId, { kind: 'refuted', by: name, phi: null, detail }, now)
     rumors.spread(SELF, NEWS.state)
     health.worsen(1)

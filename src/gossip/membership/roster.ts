@@ -71,7 +71,7 @@ export class Roster {
     const present = held !== NO_ROW && this.members.isPresent(held)
     const row = this.place({ identity, state: 'alive', incarnation }, now)
     if (row === NO_ROW) return row
-    this.note(row, 'up', `met at first hand, generation ${identity.generation}`, now)
+    this.note(row, 'up', `direct contact, generation ${identity.generation}`, now)
     this.parts.outbox.event({ kind: 'member.up', member: identity, incarnation })
     if (present) this.renewed(row, now)
     else this.joined(row, now)
@@ -91,7 +91,7 @@ export class Roster {
     const row = this.place(member, now)
     if (row === NO_ROW) return row
     this.members.backdate(row, since)
-    this.note(row, member.state, `told that it is ${member.state}`, now)
+    this.note(row, member.state, `reported as ${member.state} by gossip`, now)
     if (present) this.noLongerPresent(row, now)
     else this.remember(row, now)
     if (present || (isGone(member.state) && !known && isNews)) this.say(row, member.state, [])
@@ -141,8 +141,8 @@ export class Roster {
     const { name, phi } = this.accuser(by)
     const detail =
       phi === PHI_PROVED
-        ? `${name}'s connection was closed, and refused twice`
-        : `${name} got no answer from it`
+        ? `it closed its connection to ${name} and refused two new ones`
+        : `it did not respond to ${name}`
     const { hostId } = this.members.identity(row)
     this.parts.evidence.note(hostId, { kind, by: name, phi, detail }, now)
   }
@@ -164,8 +164,8 @@ export class Roster {
   /** Why others reached a verdict, or those who have proof. */
   reason(accusers: readonly Accusation[]): string {
     const by = accusers.find(({ phi }) => phi === PHI_PROVED)
-    if (by === undefined) return 'a verdict of others, verified by a ping'
-    return `its process ended: ${this.accuser(by).name}'s connection was closed, and refused twice`
+    if (by === undefined) return 'reported down by other nodes, and a direct ping failed'
+    return `its process exited: it refused connections from ${this.accuser(by).name}`
   }
 
   /** The state of the member stays, at a later incarnation than was known. */
@@ -184,7 +184,7 @@ export class Roster {
     this.note(
       row,
       state,
-      state === 'left' ? 'announced leaving, or was forgotten' : `was ${state}`,
+      state === 'left' ? 'it left, or an operator forgot it' : `was ${state}`,
       now,
     )
     this.say(row, state, [])

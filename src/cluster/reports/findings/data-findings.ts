@@ -148,7 +148,7 @@ export const DATA_FINDINGS = {
     cause: ({ detectedBy }) =>
       ({
         repair: 'Repair found that rows which all replicas had stored are missing here',
-        log: 'The write-ahead log contained zeros in place of acknowledged writes',
+        log: 'The disk lost acknowledged writes from the write-ahead log',
         engine: 'The storage engine was empty for a while, and its data may now be stale',
       })[detectedBy],
     impact: 'Repair restores the rows from other replicas. A row without another replica is lost.',
@@ -195,7 +195,8 @@ export const DATA_FINDINGS = {
   'state.lost': defineFinding({
     summary: 'the disk of a node has lost writes to its state database',
     critical: false,
-    cause: () => 'The state database contained zeros in place of writes, which may have been votes',
+    cause: () =>
+      'The disk lost acknowledged writes to the state database, which may have included votes',
     impact: 'Unless it is the only member, the node no longer votes and has to be replaced.',
     steps: () => [TEST_DISK],
   }),

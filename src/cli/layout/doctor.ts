@@ -1,0 +1,63 @@
+/** The output of `murmur doctor`: for each problem its impact, causes, steps and runbook link. */
+import { grouped } from '../../base/grouped.js'
+import type { DoctorAnswer } from '../../client/change-answers.js'
+import { summarizeImpact } from '../../cluster/reports/impact.js'
+import { wrapParagraph } from '../terminal/clip.js'
+import { formatSteps, type TextFormat } from './advice.js'
+import { formatTolerance } from './headline.js'
+
+type Finding = DoctorAnswer['findings'][number]
+
+/** @param url of the agent, which serves the runbook */
+export function doctorLines(doctor: DoctorAnswer, url: string, format: TextFormat): string[] {
+  if (doctor.findings.length === 0) return ['No problems found.']
+  return [
+    ...formatProblems(doctor.findings, url, format),
+    ...(doctor.mayFail === null
+      ? []
+      : ['', ...wrapParagraph(formatTolerance(doctor), format.columns)]),
+  ]
+}
+
+/** Findings with the same steps are one problem: a node that is down causes several findings. */
+export function formatProblems(
+  findings: readonly Finding[],
+  url: string,
+  format: TextFormat,
+): string[] {
+  const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
+  return [...grouped(criticalFirst, ({ next }) => next).values()].flatMap((problem, index) => [
+    ...(index === 0 ? [] : ['']),
+    ...formatProblem(problem, url, format),
+  ])
+}
+
+function formatProblem(findings: readonly Finding[], url: string, format: TextFormat): string[] {
+  const { columns } = format
+  const [first] = findings
+  if (first === undefined) return []
+  const impact = summarizeImpact(findings)
+  const steps = formatSteps(first, format)
+  // Unless something is critical, the section on the node that is down has the procedure.
+  const { code } =
+    (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ?? first
+  return [
+    ...(impact === '' ? [] : wrapParagraph(impact, columns, 'Impact: ')),
+    'Cause:',
+    ...findings.flatMap((each) =>
+      wrapParagraph(
+        `${each.what}${each.code === undefined ? '' : ` (${each.code})`}`,
+        columns,
+        each.grave ? ' !! ' : '  - ',
+      ),
+    ),
+    ...(steps.length === 0 ? [] : ['Steps:', ...steps]),
+    `Runbook: ${getRunbookLink(url, code)}`,
+  ]
+}
+
+/** A browser cannot open the runbook of an agent that listens on a Unix socket. */
+function getRunbookLink(url: string, code = ''): string {
+  const page = url.startsWith('http') ? `${url.replace(/\/$/, '')}/runbook` : 'docs/runbook.md'
+  return `${page}#${code.replaceAll('.', '')}`
+}
