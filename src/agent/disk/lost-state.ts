@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { encodeUtf8 } from '../../base/utf8.js'
 import { ringKeys, type RestoredRing } from '../../cluster/durable-ring.js'
 import { statusWrite } from '../../cluster/locks/voter.js'
-import { createFinding, type Finding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
 import { readCommitCount } from './commit-counter.js'
 import { findLogWithZeroedTail } from './log-check.js'
@@ -22,12 +22,9 @@ import type { Witness } from './witness.js'
 
 const NAME = 'state-was-lost'
 
-export const STATE_LOST = createFinding('state.lost', {})
+export const STATE_LOST = createFinding('state.lost', { isCertain: true })
 
-export const STATE_LOG_ZEROED: Finding = {
-  ...STATE_LOST,
-  what: 'its state log ended in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
-}
+export const STATE_LOG_ZEROED = createFinding('state.lost', { isCertain: false })
 
 /**
  * Looks for a log that ends in zeros, and records a loss if the log itself shows one. Call it before

@@ -109,6 +109,6 @@ function formatEvidence(
   return [
     'Evidence, oldest first:',
     colours.dim(`${head}  Detail`),
-    ...rows.flatMap((row, i) => wrapParagraph(evidence[i]?.detail || '-', columns, `${row}  `)),
+    ...rows.flatMap((row, i) => wrapParagraph(evidence[i]?.detail ?? '', columns, `${row}  `)),
   ]
 }

@@ -64,6 +64,7 @@ export function wrapParagraph(text: string, width: number, prefix = ''): string[
       lines[lines.length - 1] = longer
     else lines.push(word)
   }
+  if (lines.length === 0 && prefix !== '') return [prefix.trimEnd()]
   return lines.map((line, index) => (index === 0 ? prefix : ' '.repeat(indent)) + line)
 }
 

@@ -192,11 +192,13 @@ export const DATA_FINDINGS = {
     ],
   }),
 
-  'state.lost': defineFinding({
+  'state.lost': defineFinding<{
+/** False if the log only ends in zeros, which an interrupted write also causes. */
+readonly isCertain: boolean }>({
     summary: 'the disk of a node has lost writes to its state database',
     critical: false,
-    cause: () =>
-      'The disk lost acknowledged writes to the state database, which may have included votes',
+    cause: ({ isCertain }) => isCertain ?
+      'The disk lost acknowledged writes to the state database, which may have included votes' : 'The log of the state database ends in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
     impact: 'Unless it is the only member, the node no longer votes and has to be replaced.',
     steps: () => [TEST_DISK],
   }),
