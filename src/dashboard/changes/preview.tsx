@@ -1,6 +1,5 @@
 /** What would come of a change: whether it would be done, and how much each node would copy from others. */
 import type { PreviewAnswer } from '../../client/change-answers.js'
-import { begun } from '../../cli/layout/headline.js'
 import { loadOf, shareOf } from '../words.js'
 import { Table } from '../table.js'
 
@@ -20,7 +19,7 @@ export function Preview({
     <>
       <p class={verdict === 'refused' ? 'grave' : ''}>
         {{ done: '', waits: 'It would wait: ', void: 'Nothing to do: ', refused: '' }[verdict]}
-        {verdict === 'done' || verdict === 'refused' ? begun(why) : why}. {next}
+        {why}. {next}
       </p>
       {plan !== null && flows.length === 0 && <p>No data is copied.</p>}
       {flows.length > 0 && (
