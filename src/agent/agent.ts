@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
-import { sayRefused } from '../base/advice.js'
+import { describeSteps, sayRefused } from '../base/advice.js'
 import { splitAddress } from '../base/address.js'
 import type { Address } from '../base/machine.js'
 import { Node } from '../cluster/node.js'
@@ -33,7 +33,7 @@ import { openWithReleasedNames, type Misread } from './disk/released-names.js'
 import { belongsTo, checkFounder, memberBeside } from './joining/lone-founder.js'
 import { atFreePort, inFreeDirectory, isUnplaced, meetNeighbours } from './joining/neighbours.js'
 import type { Neighbourhood } from './joining/neighbours.js'
-import type { MessageText } from '../base/message.js'
+import { command, msg, setting, type MessageText } from '../base/message.js'
 import { logMessage, logOf, withStyle, silentLog } from './events/log.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
 import { keepHealthFile } from './process/health-file.js'
@@ -56,12 +56,13 @@ import { closeOpened } from './process/close-opened.js'
 import { Wires } from './net/wires.js'
 
 /** The rest of a warning about an API with tokens, without HTTPS, that other hosts reach. */
-const PLAIN_TOKENS =
-  'takes tokens that whoever reads the network can read too: give it --api-cert and --api-key.'
+const PLAIN_TOKENS = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
+    ${setting('apiCert')} and ${setting('apiKey')} to enable HTTPS.`
 
 /** The same of the port for Patroni, which has no HTTPS. */
 const PLAIN_PATRONI =
-  'takes tokens that whoever reads the network can read too: let Patroni ask the agent of its own host at 127.0.0.1.'
+  'accepts API tokens over plain HTTP, so they can be read on the network. ' +
+  'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
 
 /** What a program may put in the place of an agent's own parts. */
 export interface AgentOptions {
@@ -105,7 +106,9 @@ function isConfiguration(given: unknown): given is Configuration {
 export async function runAgent(given: Configuration, options: AgentOptions = {}): Promise<Agent> {
   // A program in JavaScript easily passes its settings as they are.
   if (!isConfiguration(given))
-    throw new TypeError('Give what `configurationOf` returns: runAgent(configurationOf({ ... }))')
+    throw new TypeError(
+      'runAgent expects the result of configurationOf: runAgent(configurationOf({ ... }))',
+    )
   try {
     return await inFreeDirectory(given, (configuration) => startAgent(configuration, options))
   } catch (error) {
@@ -129,7 +132,9 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     const bound = await bindAt(placed)
     const wires = new Wires(bound)
     undo.push(() => wires.close())
-    const address = await advertised(placed, bound, resolver, (text) => log.say('info', text))
+    const address = await advertised(placed, bound, resolver, (text) =>
+      logMessage(log, 'info', text),
+    )
     const sources = deferred<ApiSources>()
     const access = await accessOf(placed, log)
     undo.push(() => access?.close())
@@ -163,7 +168,12 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     checkRingPlace(configuration, address, opened)
     const useless = uselessReplace(configuration, opened)
     if (useless !== undefined)
-      log.say('warn', inWordsOf(configuration.origins, sayRefused(useless)), useless.steps)
+      logMessage(
+        log,
+        'warn',
+        msg`${useless.reason}. ${describeSteps(useless.steps)}`,
+        useless.steps,
+      )
     checkOpenApi(api?.address ?? '', configuration, opened)
     const encryption = await encryptionOf(configuration, log)
     undo.push(() => encryption?.close())
@@ -271,8 +281,8 @@ async function encryptionOf(
   if (keyring === '' && encryption !== 'auto' && encryption !== 'off')
     throw new OperatorError(
       'keyring.none',
-      `There are no keys for --encryption ${encryption}.`,
-      'Give them with --keyring FILE; murmur key new makes such a file.',
+      msg`${setting('encryption', encryption)} requires a keyring.`,
+      msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
     )
   if (keyring === '' || encryption === 'off') return undefined
   const { Encryption } = await import('./encryption/encryption.js')
@@ -314,22 +324,24 @@ async function dataOf(
   if (ephemeral && (kv || ownData))
     throw new OperatorError(
       'ephemeral.rows',
-      'Rows are to be kept (--kv or --own-data) by an agent that keeps nothing (--ephemeral).',
-      'Leave --ephemeral out, and give the agent a --data-dir that outlives its container.',
+      msg`${setting('ephemeral')} cannot be combined with ${setting('kv')} or
+        ${setting('externalData')}: an ephemeral agent stores no data.`,
+      msg`Remove ${setting('ephemeral')}, and set ${setting('dataDir')} to a persistent volume.`,
     )
   if (!kv && (storage !== undefined || configuration.storage !== ''))
     throw new OperatorError(
       'storage.unused',
-      'An engine for rows is given (--storage), and this agent is to keep none.',
-      'Give --kv too, or leave --storage out.',
+      msg`${setting('storage')} is set, but the key-value store is not enabled.`,
+      msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
     )
   const anew = startAnew(configuration, formerOf(restoredRing.record?.record, hostId))
   checkRows(dataDir, { kv, keptRows: witness?.keepsRows === true, anew })
   if (kv && ownData)
     throw new OperatorError(
       'data.twice',
-      'Rows are to be kept by the agent (--kv) and by a data plane of yours (--own-data).',
-      'Give one of the two, the same to all agents of the ring.',
+      msg`${setting('kv')} and ${setting('externalData')} cannot be combined: data is stored either
+        in the agent or in an external store.`,
+      'Choose one, and use the same on every node of the ring.',
     )
   if (ownData) {
     const { openOwnData } = await import('./data/own-data.js')
@@ -393,9 +405,14 @@ async function openApiAt(
   } catch (error) {
     if (given.apiElse === '' || !(error instanceof OperatorError)) throw error
     const opened = await openApiWhere(given, given.apiElse, sources, access, log)
-    const place = opened ? `This agent listens at ${opened.address}` : 'This agent has no API'
-    const next = `${place}; --api or MURMUR_AGENT_API sets that.`
-    log.say('info', `MURMUR_API=${given.api} says whom commands ask. ${next}`)
+    const place = opened ? `The API listens on ${opened.address}` : 'The API is disabled'
+    const next = msg`${place}; to change that, set ${setting('api')} or MURMUR_AGENT_API.`
+    logMessage(
+      log,
+      'info',
+      msg`Cannot listen on MURMUR_API=${given.api}, so that variable applies only
+      to CLI commands. ${next}`,
+    )
     return opened
   }
 }
@@ -425,7 +442,7 @@ async function openApiWhere(
         ? await atFreePort(place.port, (port) => open({ ...place, port }))
         : await open(place)
     if (access && !certificate && isBeyondLoopback(opened.address))
-      log.say('warn', `The API at ${opened.address} ${PLAIN_TOKENS}`)
+      logMessage(log, 'warn', msg`The API at ${opened.address} ${PLAIN_TOKENS}`)
     return opened
   } catch (error) {
     certificate?.close()
@@ -445,13 +462,15 @@ async function openConsulAt(
   const { openConsul } = await import('./consul/listener.js')
   const opened = await openConsul(place, sources, access)
   if (tokensFile !== '' && isBeyondLoopback(opened.address))
-    log.say('warn', `The port for Patroni at ${opened.address} ${PLAIN_PATRONI}`)
+    log.say('warn', `The Consul-compatible API at ${opened.address} ${PLAIN_PATRONI}`)
   if (!isOpenApi(opened.address, { tokensFile }) || apiOpen) return opened
   await opened.close()
   throw new OperatorError(
     'consul.open',
-    `At ${opened.address} everybody who reaches it could say which database takes writes.`,
-    'Let Patroni ask the agent of its own host at 127.0.0.1, or give a --tokens-file.',
+    `The Consul-compatible API at ${opened.address} has no authentication: ` +
+      'anyone who can reach it could change the PostgreSQL primary.',
+    msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
+      ${setting('tokensFile')}.`,
   )
 }
 

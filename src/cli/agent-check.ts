@@ -34,7 +34,9 @@ export async function checkLines(
   const [host, port] = hostAndPort(bind)
   const numeric = await numericHost(host, 'bind')
   const bound = { host: numeric, port, version: versionOf(numeric) }
-  const address = await advertised(configuration, bound, resolver, (text) => notes.push(text))
+  const address = await advertised(configuration, bound, resolver, (text) =>
+    notes.push(String(text)),
+  )
   const found = await Promise.all(seeds.map((seed) => seedText(seed, resolver)))
   const rows: (readonly [string, string])[] = [
     ['name', name || hostname()],

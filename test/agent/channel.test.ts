@@ -110,11 +110,11 @@ test('what goes wrong is said, with the name of the copy', async () => {
   })
   // Numbers of two bytes would be cut, and a view without a length would send nothing.
   for (const wrong of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
-    await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('A message is bytes, not')
-  await expect(a.send(a.others[0] as never, bytesOf('x'))).rejects.toThrow('the `hostId` of a copy')
+    await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
+  await expect(a.send(a.others[0] as never, bytesOf('x'))).rejects.toThrow('`hostId`')
   await expect(a.sendAll(bytesOf('x'), { wait: NaN })).rejects.toThrow('NaN is no time')
-  expect(() => agent.channel('news')).toThrow('This program has the channel news open already.')
-  expect(() => agent.channel('')).toThrow('The name of the channel is not valid.')
+  expect(() => agent.channel('news')).toThrow(expect.objectContaining({ code: 'channel.twice' }))
+  expect(() => agent.channel('')).toThrow(expect.objectContaining({ code: 'channel.name' }))
   // The sender is the last to know.
   b.close()
   await expect(send()).rejects.toMatchObject({ code: 'channel.absent', waiting: true })
@@ -124,7 +124,7 @@ test('what goes wrong is said, with the name of the copy', async () => {
   a.close()
   await expect(send()).rejects.toMatchObject({ code: 'channel.closed' })
   await agent.stop('now')
-  expect(() => agent.channel('late')).toThrow('This agent stops.')
+  expect(() => agent.channel('late')).toThrow(expect.objectContaining({ code: 'channel.closed' }))
 })
 
 test('a copy at the address of a dead one does not get what is sent to that', async () => {
@@ -184,7 +184,7 @@ test('the others know where each copy answers HTTP', async () => {
   b.url = 'https://b.example.org'
   await until(() => urlOf(fromA) === 'https://b.example.org')
   expect(a.ownersOf('job 17').map(({ url }) => url)).toContain('https://b.example.org')
-  expect(() => (b.url = 'b.example.org')).toThrow('give one such as http://10.0.0.5:8080')
+  expect(() => (b.url = 'b.example.org')).toThrow(/b\.example\.org.*http:/)
   server.close()
   late.close()
 })

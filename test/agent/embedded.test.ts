@@ -119,7 +119,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   const plain = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
   await expect(runAgent(plain)).rejects.toThrow('runAgent(configurationOf({ ... }))')
   const agent = await start('a', { expect: 1 })
-  await expect(agent.lead('a', undefined as never)).rejects.toThrow('The run is a function')
+  await expect(agent.lead('a', undefined as never)).rejects.toThrow(/function, not undefined/)
   await expect(agent.lock(17 as never)).rejects.toThrow('the number 17')
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   agent.on('member.dwon' as never, () => undefined)
@@ -129,7 +129,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   warnings.mockRestore()
   expect(said).toEqual([
     expect.stringContaining('did you mean member.down?'),
-    expect.stringContaining('A listener is a function, not undefined.'),
+    expect.stringContaining('not a function: undefined'),
     expect.stringMatching(/key.*the number 17/),
   ])
 })

@@ -95,7 +95,7 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   expect(refused).toMatchObject({
     next: expect.stringContaining(`\`dataDir: ${old}\`, and without`),
   })
-  expect(refused).toMatchObject({ next: expect.stringContaining('join: CODE') })
+  expect(refused).toMatchObject({ next: expect.stringContaining('join: TOKEN') })
   expect(existsSync(data)).toBe(false)
   // As an earlier release wrote it, which founded a ring there.
   const witness = readFileSync(join(old, 'witness.json'), 'utf8')

@@ -216,7 +216,7 @@ test('a watch goes on over a restart, and is told the oldest epoch where earlier
     {
       error: {
         code: 'history.trimmed',
-        message: 'Records before epoch 2 are no longer kept here.',
+        message: expect.stringContaining('epoch 2'),
       },
     },
   ])
@@ -245,7 +245,7 @@ test('nobody founds a second ring beside one that lacks a majority', async () =>
   expect(await change(late, { kind: 'found' })).toMatchObject({
     status: 409,
     body: {
-      error: { message: expect.stringMatching(/^No second ring is founded: n1 has a ring/) },
+      error: { message: expect.stringMatching(/second ring: n1 /) },
     },
   })
   agents = [n1, late]

@@ -148,7 +148,7 @@ describe('a replay that cannot be', () => {
   test.each([
     ['of no file', ['no.rec'], 1, 'no.rec cannot be read: '],
     ['of an empty file', ['empty.rec'], 1, 'empty.rec is empty.'],
-    ['of a foreign file', ['letter.rec'], 1, 'letter.rec is no recording of an agent.'],
+    ['of a foreign file', ['letter.rec'], 1, 'letter.rec is not an agent recording.'],
     ['without a file', [], 2, "missing required argument 'FILE'"],
     ['until no time', ['n1.rec', '--until', 'noon'], 2, 'Give +SECONDS or a time'],
     ['until a time before it', ['n1.rec', '--until', '2001-01-01'], 1, 'the file begins at '],

@@ -268,8 +268,7 @@ test('nothing is saved where too many are away, unless that is asked for', async
   const { code, world } = await called('snapshot', 'save', 'less.snapshot', '--api', api())
   expect([code, world.err.text]).toEqual([
     1,
-    'murmur: new2, new3 may have rows of empty, shop that no other node has, and cannot be asked: ' +
-      'Start what is down, or save what there is with --partial.\n',
+    expect.stringMatching(/^murmur: .* empty, shop .* new2, new3\b.* --partial/),
   ])
   expect(await command('snapshot', 'save', 'less.snapshot', '--partial')).toContain(
     '302 rows saved',

@@ -141,7 +141,7 @@ describe('a file that no parser should be given', () => {
     ],
     ['that holds itself', 'seeds: &a [*a]\n', 'it nests more than 100 levels'],
     ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'it nests more than 100 levels'],
-    ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'its aliases stand for more than 100'],
+    ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'more than 100'],
     [
       'too large',
       '#'.repeat(CONFIGURATION_BYTES + 1),

@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Millis } from '../../base/machine.js'
+import { command, msg } from '../../base/message.js'
 import type { LogLevel } from '../events/saying.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
@@ -19,7 +20,8 @@ import { errorBody, refuse } from './refusal.js'
 import { HttpAnswer } from './answer.js'
 
 /** The next step for a request without a known token. */
-const WAY = 'Send it as `Authorization: Bearer TOKEN`; `murmur access new` makes one.'
+const WAY = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
+  ${command('access new')}.`
 
 /**
  * A file from which tokens vanished is read once more after this: somebody may be writing it. In all a deleted token is
@@ -41,8 +43,9 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
   if (first.problems.length > 0)
     throw new OperatorError(
       'tokens.damaged',
-      `The tokens file ${path} is not valid: ${first.problems.join('; ')}.`,
-      'A line is NAME ROLES SHA-256; `murmur access new` makes one.',
+      `Invalid tokens file ${path}: ${first.problems.join('; ')}.`,
+      msg`Each line must have the form NAME ROLES SHA-256. To add one, run
+        ${command('access new')}.`,
     )
   let { grants } = first
   let findings: Findings | undefined
@@ -77,10 +80,12 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
     try {
       const found = await settled()
       grants = found.grants
-      complain(found.problems.map((problem) => `${problem}; it admits nobody`).join('. '))
+      complain(found.problems.map((problem) => `${problem}; this line is ignored`).join('. '))
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      complain(`it cannot be read: ${errorText(error)}. The former tokens stay valid.`)
+      complain(
+        `cannot read the file: ${errorText(error)}. The previously loaded tokens remain valid.`,
+      )
     }
     for (const [response, { grant, role }] of visits) {
       const now = grantOf(grant.digest)
@@ -102,16 +107,18 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
       const token = tokenOf(request)
       if (token === undefined)
-        return unknown('token.missing', `${what} needs a token with the role ${role}.`)
+        return unknown('token.missing', `${what} requires an API token with the role ${role}.`)
       const grant = grantOf(digestOf(token))
       if (grant === undefined)
         return unknown(
           'token.unknown',
-          `This agent does not know the token; ${what} needs a token with the role ${role}.`,
+          `Unknown API token. ${what} requires a token with the role ${role}.`,
         )
       if (!admits(grant, role)) {
-        const message = `The token of ${grant.name} has the role ${grant.roles.join(' and ')}, and ${what} needs ${role}.`
-        return refuse(403, 'token.role', message, `Ask with a token that has the role ${role}.`)
+        const message =
+          `${what} requires the role ${role}, but the API token of ` +
+          `${grant.name} has only: ${grant.roles.join(', ')}.`
+        return refuse(403, 'token.role', message, `Use an API token with the role ${role}.`)
       }
       visits.set(response, { grant, role })
       response.once('close', () => visits.delete(response))
@@ -133,8 +140,8 @@ function tokenOf({ headers }: IncomingMessage): string | undefined {
 
 function cure(path: string, error: unknown): string {
   return errorCodes(error).includes('ENOENT')
-    ? `Copy the tokens file of another host to ${path}.`
-    : 'Let the user of the agent read it, or copy the file of another host there.'
+    ? `Copy the tokens file from another host to ${path}.`
+    : "Make the file readable by the agent's user, or copy it from another host."
 }
 
 async function grantsIn(path: string): Promise<Grants> {
@@ -143,8 +150,9 @@ async function grantsIn(path: string): Promise<Grants> {
   } catch (error) {
     throw new OperatorError(
       'tokens.unreadable',
-      `The tokens file ${path} cannot be read: ${errorText(error)}.`,
-      `${cure(path, error)} A new file would admit nobody who has a token of the cluster: only for the first host make one with \`murmur access new\`.`,
+      `Cannot read the tokens file ${path}: ${errorText(error)}.`,
+      msg`${cure(path, error)} On the first host of a cluster, create it with
+        ${command('access new')}. A new file does not accept existing tokens.`,
       error,
     )
   }

@@ -8,6 +8,7 @@ import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'
 import { createSecureContext } from 'node:tls'
 import type { Millis } from '../../base/machine.js'
+import { msg, setting } from '../../base/message.js'
 import { wallTime } from '../system/clock.js'
 import type { LogLevel } from '../events/saying.js'
 import type { Findings } from '../health/own-findings.js'
@@ -34,7 +35,7 @@ const DAY: Millis = 86_400_000
  */
 const SOON: Millis = 14 * DAY
 const LAST_PART = 1 / 4
-const UNMATCHED = 'the key is of another kind than the certificate'
+const UNMATCHED = 'the private key and the certificate have different key types'
 /** Longest that the handshake of a client may take. */
 const HANDSHAKE: Millis = 5000
 
@@ -92,7 +93,7 @@ export async function openCertificate(
       pair = next
       if (!isSame) {
         for (const server of servers) server.setSecureContext(pair)
-        say('info', `The API has the certificate that ${files.apiCert} holds now.`)
+        say('info', `Reloaded the API's TLS certificate from ${files.apiCert}.`)
       }
       said = ''
       findings?.over('certificate.refused')
@@ -142,9 +143,9 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
     throw new OperatorError(
       'certificate.refused',
       apiCert === ''
-        ? 'A key was given without its certificate.'
-        : 'A certificate was given without its key.',
-      'Give both --api-cert and --api-key.',
+        ? 'A TLS private key is set, but no certificate.'
+        : 'A TLS certificate is set, but no private key.',
+      msg`Set both ${setting('apiCert')} and ${setting('apiKey')}.`,
     )
   try {
     const pair = { cert: await pemIn(apiCert), key: await pemIn(apiKey) }
@@ -168,8 +169,9 @@ function unusable(
 ): OperatorError {
   return new OperatorError(
     'certificate.refused',
-    `The certificate ${apiCert} with the key ${apiKey} cannot be used: ${why}.`,
-    'Both are PEM files that belong together, and that the user of the agent can read.',
+    `Cannot load the TLS certificate ${apiCert} with the private key ${apiKey}: ${why}.`,
+    'Check that both are PEM files, that the key matches the ' +
+      "certificate, and that the agent's user can read them.",
     cause,
   )
 }

@@ -9,6 +9,7 @@
  */
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
+import { msg, setting } from '../../base/message.js'
 import { ToldMoves } from '../../cluster/changes/copies.js'
 import { monotonic } from '../system/clock.js'
 import { deferred, within } from '../system/deferred.js'
@@ -33,8 +34,8 @@ export function copyHandlers(sources: ApiSources) {
   const handlers = {
     'GET /v1/moves/events': ({ query, response }) => {
       if (stores.full) {
-        const message = `${COPY_LISTENERS} programs listen already.`
-        return refuse(503, 'events.full', message, 'End one of them.')
+        const message = `The limit of ${COPY_LISTENERS} subscribers to range movement events has been reached.`
+        return refuse(503, 'events.full', message, 'Close one of the existing streams.')
       }
       listen(response, stores, sources, query.repair === 'true')
       return SENT
@@ -72,7 +73,7 @@ function listen(
     if (event.startsWith('ring.')) tell()
   })
   let unfollow: (() => void) | undefined
-  stores.begin(response, ': movements of this node\n\n', () => {
+  stores.begin(response, ': range movements of this node\n\n', () => {
     clearInterval(looking)
     unsubscribe()
     unfollow?.()
@@ -84,26 +85,34 @@ function listen(
 
 function acknowledge(sources: ApiSources, move: string): HttpAnswer {
   if (!sources.ring().copies.some((copy) => copy.move === move)) {
-    const message = `This node has nothing to copy for a movement ${move}.`
-    const next = 'See `mine` in GET /v1/moves; an agent without --own-data or --kv copies nothing.'
+    const message = `This node has no ranges to stream for movement ${move}.`
+    const next = msg`The field \`mine\` of GET /v1/moves lists its streaming tasks. Only agents
+      with ${setting('externalData')} or ${setting('kv')} have any.`
     return refuse(404, 'move.unknown', message, next)
   }
   // The movement would go on without the rows that the agent has yet to copy.
   if (sources.ownStore === undefined) {
-    const message = 'This agent keeps its rows itself, and alone knows when they are copied.'
-    const next = 'Nothing was done: a store of your own belongs beside an agent with --own-data.'
+    const message =
+      'This agent uses the built-in key-value store, which acknowledges streaming itself.'
+    const next = msg`Nothing was changed. This route is for agents started with
+      ${setting('externalData')}.`
     return refuse(409, 'store.none', message, next)
   }
   const refused = sources.command({ kind: 'copied', move })
   if (refused === undefined) return new HttpAnswer(202, { acknowledged: move })
-  return refuse(409, 'move.refused', refused.reason, 'Ask GET /v1/moves how it stands.')
+  return refuse(
+    409,
+    'move.refused',
+    refused.reason,
+    'Check the state of the movement with GET /v1/moves.',
+  )
 }
 
 /** Notes the epoch by which a store serves. Only once the disk has that may the store go by it, so the answer waits. */
 async function serve(sources: ApiSources, epoch: number | null): Promise<HttpAnswer> {
   if (sources.ownStore === undefined) {
-    const message = 'This agent has no store in another process beside it.'
-    return refuse(409, 'store.none', message, 'Start it with --own-data.')
+    const message = 'This agent has no external data store.'
+    return refuse(409, 'store.none', message, msg`Start the agent with ${setting('externalData')}.`)
   }
   const stored = deferred<true>()
   const forget = sources.journal.subscribe(({ event }) => {
@@ -114,11 +123,11 @@ async function serve(sources: ApiSources, epoch: number | null): Promise<HttpAns
   try {
     const refused = sources.command({ kind: 'served', epoch })
     if (refused !== undefined) {
-      const next = 'Ask GET /v1/ranges again, serve by that answer, and send its epoch.'
+      const next = 'Fetch GET /v1/ranges again, apply it, and report its epoch.'
       return refuse(
         409,
         'epoch.other',
-        `The store cannot serve by this epoch: ${refused.reason}.`,
+        `The store cannot serve requests at this epoch: ${refused.reason}.`,
         next,
       )
     }
@@ -126,16 +135,22 @@ async function serve(sources: ApiSources, epoch: number | null): Promise<HttpAns
   } finally {
     forget()
   }
-  const message = 'The disk of this agent has not stored the epoch yet.'
-  return refuse(503, 'store.failed', message, 'Say it again.')
+  const message = 'The agent has not yet written the epoch to disk.'
+  return refuse(
+    503,
+    'store.failed',
+    message,
+    'Retry the request, and do not serve at this epoch until it succeeds.',
+  )
 }
 
 function drop(sources: ApiSources, given: string): HttpAnswer {
   const { ownStore } = sources
   const epoch = Number(given)
   if (ownStore === undefined || sources.ring().drop?.epoch !== epoch) {
-    const message = `This node has nothing to delete under an epoch ${given}.`
-    const next = 'See `drop` in GET /v1/moves; only an agent with --own-data is told of it.'
+    const message = `This node has no ranges to clean up for epoch ${given}.`
+    const next = msg`The field \`drop\` of GET /v1/moves shows the pending cleanup. It is set only
+      with ${setting('externalData')}.`
     return refuse(404, 'drop.unknown', message, next)
   }
   ownStore.clean(epoch)
@@ -145,7 +160,7 @@ function drop(sources: ApiSources, given: string): HttpAnswer {
 function compare({ ownStore }: ApiSources, round: string, reached: readonly string[]): HttpAnswer {
   if (ownStore?.compared(round, reached) === true)
     return new HttpAnswer(202, { acknowledged: round })
-  const message = `Nobody waits for a round ${round} of repair.`
-  const next = 'The round took too long, or was ended: another one follows.'
+  const message = `Repair round ${round} is not in progress.`
+  const next = 'It timed out or was cancelled. Wait for the next round.'
   return refuse(404, 'repair.unknown', message, next)
 }

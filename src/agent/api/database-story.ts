@@ -42,8 +42,10 @@ export async function databaseStory(name: string, sources: ApiSources): Promise<
   if (story !== undefined) return new HttpAnswer(200, story)
   const known = stories.map(databaseName).sort().join(', ')
   const next =
-    known === '' ? 'No Patroni keeps one here: see docs/postgresql.md.' : `There is ${known}.`
-  return refuse(404, 'database.unknown', `No database called ${name} is known.`, next)
+    known === ''
+      ? 'No Patroni cluster uses this agent. See docs/postgresql.md.'
+      : `Known databases: ${known}.`
+  return refuse(404, 'database.unknown', `Unknown database ${name}.`, next)
 }
 
 function termAnswer(

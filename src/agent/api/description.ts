@@ -37,9 +37,9 @@ export function descriptionOf(release: string) {
 }
 
 const ABOUT =
-  'The API of one agent; any agent of a cluster answers for all. Fields are added, never ' +
-  'renamed or removed: ignore fields that you do not know. If the agent has a tokens ' +
-  'file, requests need a token.'
+  'The HTTP API of a Murmuration agent. Any agent can answer requests about the whole ' +
+  'cluster. Later versions may add fields but never rename or remove them, so ignore ' +
+  'unknown fields. If the agent has a tokens file, requests require an API token.'
 
 function operation(
   path: string,
@@ -65,7 +65,7 @@ function operation(
 }
 
 const REFUSAL = {
-  description: 'Refused: why, and what to do next.',
+  description: 'An error, with a stable code, a message and the suggested next step.',
   content: { 'application/json': { schema: { $ref: refTo('Error') } } },
 }
 
@@ -85,9 +85,9 @@ function responses(answers: Declared['answers']): object {
 }
 
 const STATUS: Readonly<Record<string, string>> = {
-  202: 'The request is accepted, and passed on to the other agents.',
+  202: 'Accepted. The request completes asynchronously.',
   204: 'Done.',
-  503: 'Not now: the reasons.',
+  503: 'The check failed. The body lists the reasons.',
 }
 
 function content(bodies: readonly (Shape | Other)[]): object {

@@ -34,8 +34,9 @@ export function readGrants(text: string): Grants {
 
 /** What is wrong with a name or with roles, undefined for nothing. */
 export function grantProblem(name: string, roles: string): string | undefined {
-  if (!NAME.test(name)) return 'a name has 1 to 64 letters, digits, _ . @ and -'
-  if (rolesIn(roles) === undefined) return `the roles are ${ROLES.join(', ')}, with commas between`
+  if (!NAME.test(name)) return 'the name must be 1 to 64 characters: letters, digits, _ . @ or -'
+  if (rolesIn(roles) === undefined)
+    return `the roles must be a comma-separated list of ${ROLES.join(', ')}`
   return undefined
 }
 
@@ -69,7 +70,10 @@ function readLine(line: string, number: number): TokenGrant | string {
   if (problem !== undefined || known === undefined) return `line ${number}: ${problem ?? ''}`
   if (DIGEST.test(digest) && more.length === 0)
     return { name, roles: known, digest: Buffer.from(digest, 'hex') }
-  return `line ${number}: the third word is the SHA-256 of a token, 64 hexadecimal digits`
+  return (
+    `line ${number}: expected the token's SHA-256 hash (64 ` +
+    'hexadecimal digits) as the third and last field'
+  )
 }
 
 function rolesIn(text: string): readonly Role[] | undefined {

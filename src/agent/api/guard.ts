@@ -29,16 +29,16 @@ export function suspicious(request: RequestHead, hosts: PermittedHosts): string 
   const name = nameIn(host)
   const isOwn = hosts.names.some((each) => each.toLowerCase().replace(/\.$/, '') === name)
   if (hosts.boundToLoopback && !isLoopback(name) && !isOwn)
-    return `The request names the host ${host || '(none)'}, but this API is bound to loopback.`
+    return `The Host header ${host || '(none)'} is not allowed, because this API listens on loopback.`
   const isKnown = isIP(name) !== 0 || name === 'localhost' || isOwn
   // A browser sends no `Origin` with a GET to what it takes for the page's own site, as after a rebinding.
   // So a request without one counts as a program's only where `anyName` says so.
   if (!isKnown && (origin !== undefined || !hosts.anyName))
-    return `The request names the host ${host || '(none)'}, which is not known to be this agent's.`
+    return `The Host header ${host || '(none)'} is not a known name of this agent.`
   // A browser does not show a page what it reads from another site, so reading is allowed.
   const reads = method === 'GET' || method === 'HEAD'
   if (origin === undefined || reads || sameHost(origin, host)) return undefined
-  return `The request was made by a page of ${origin}.`
+  return `Cross-origin requests from ${origin} are not allowed.`
 }
 
 /** The host of a `Host` header without port, brackets and a dot at its end, in small letters. */

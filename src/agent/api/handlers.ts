@@ -2,6 +2,7 @@
  * What an agent does for each route of `client/routes.ts`. By then the request may be carried out: its
  * token admits to it, and its parameters and its body are as the route declares them.
  */
+import { command, msg, setting } from '../../base/message.js'
 import { sentence } from '../../base/sentence.js'
 import { isLoopback } from '../../base/address.js'
 import { OWN_FACTS, RING_FACTS, ROW_FACTS } from '../../gossip/dissemination/own-facts.js'
@@ -116,15 +117,16 @@ export function servingOf(sources: ApiSources, access: Access | undefined): Serv
     'POST /v1/leave': (asked) => stop(asked, sources, 'leave'),
     'POST /v1/join': ({ body: { seeds } }) => {
       const problem = seeds.map((seed) => ownSettings.seeds.problem(seed)).find((each) => each)
-      if (problem !== undefined) return refuse(400, 'join.malformed', `A seed ${problem}.`, '')
+      if (problem !== undefined)
+        return refuse(400, 'join.malformed', `Invalid seed: ${problem}.`, '')
       sources.meet(seeds)
       return new HttpAnswer(202, { meeting: seeds })
     },
     'POST /v1/repair': ({ body: { keyspace } }) => hasten(keyspace, sources),
     'POST /v1/changes': ({ body }) => serveChange(body, sources),
     'PUT /v1/facts/:key': async ({ names, request, response }) => {
-      const message = `A fact has at most ${FACT_BODY} bytes.`
-      const tooLong = refuse(413, 'fact.refused', message, 'Publish less.')
+      const message = `The metadata value exceeds the limit of ${FACT_BODY} bytes.`
+      const tooLong = refuse(413, 'fact.refused', message, 'Use a smaller value.')
       const value = await readBody(request, response, tooLong)
       return value instanceof HttpAnswer ? value : publish(sources, names.key, value)
     },
@@ -173,15 +175,14 @@ function stop(
   if (strange !== undefined) return strange
   const wish = query.safe ?? 'false'
   if (wish !== 'true' && wish !== 'false') {
-    const message = `safe is true or false, not ${JSON.stringify(wish)}.`
-    return refuse(400, 'request.unknown', message, 'Nothing was done.')
+    const message = `The parameter \`safe\` must be true or false, not ${JSON.stringify(wish)}.`
+    return refuse(400, 'request.unknown', message, 'Nothing was changed.')
   }
   const { safe, node, reasons } = stoppingOf(sources)
   if (wish === 'true' && !safe) {
-    const message = `${node} may not stop now: ${reasons.map(({ what }) => what).join('; ')}.`
-    const next =
-      'Nothing was done: `murmur doctor` says what is wrong. Without `safe` the agent stops ' +
-      'in any case.'
+    const message = `It is not safe to stop ${node} now: ${reasons.map(({ what }) => what).join('; ')}.`
+    const next = msg`The agent is still running. Run ${command('doctor')} for details. To stop it anyway,
+        repeat the request without \`safe\`.`
     return refuse(409, 'stop.unsafe', message, next)
   }
   sources.stop(how)
@@ -191,15 +192,22 @@ function stop(
 /** Has the copies of a keyspace, or of all, compared before their turn. */
 async function hasten(name: string | undefined, sources: ApiSources): Promise<HttpAnswer> {
   if (sources.hasten === undefined) {
-    const next = 'Ask an agent that was started with --kv or --own-data.'
-    return refuse(409, 'repair.none', 'This agent keeps no rows, so it compares none.', next)
+    const next = msg`Send the request to an agent started with ${setting('kv')} or
+      ${setting('externalData')}.`
+    return refuse(409, 'repair.none', 'This agent stores no data, so it cannot run repair.', next)
   }
   const record = sources.record()?.record
-  if (record === undefined) return ringless('it has no copies to compare', outside(sources)?.steps)
+  if (record === undefined) return ringless('there is nothing to repair', outside(sources)?.steps)
   const keyspace = record.keyspaces.find((each) => each.name === name)
   if (name !== undefined && keyspace === undefined) {
-    const message = `There is no keyspace ${JSON.stringify(name)}.`
-    return refuse(404, 'repair.no-keyspace', message, '`murmur keyspace list` names them.')
+    const message = `Unknown keyspace ${JSON.stringify(name)}.`
+    return refuse(
+      404,
+      'repair.no-keyspace',
+      message,
+      msg`List the keyspaces with
+      ${command('keyspace list')}.`,
+    )
   }
   const { told, silent } = await sources.hasten(keyspace && labelOf(keyspace))
   const nameOf = (hostId: string): string => nameIn(record, hostId)
@@ -209,15 +217,19 @@ async function hasten(name: string | undefined, sources: ApiSources): Promise<Ht
 function publish(sources: ApiSources, key: string, value: Uint8Array | null): HttpAnswer {
   const keepsRows = sources.kv !== undefined || sources.ownStore !== undefined
   if (RING_FACTS.has(key) || (keepsRows && ROW_FACTS.has(key))) {
-    const message = `The node itself publishes the fact ${key}, and others go by it.`
-    return refuse(409, 'fact.refused', message, `Take another name, such as tag.${key}.`)
+    const message = `The metadata key ${key} is reserved for the agent.`
+    return refuse(409, 'fact.refused', message, `Use another key, such as tag.${key}.`)
   }
   // Released agents took these, and as long as the agent has nothing to say under the name, no harm is done.
   if (OWN_FACTS.has(key))
-    sources.log.say('warn', `A program sets the fact ${key}, which agents publish too: rename it.`)
+    sources.log.say(
+      'warn',
+      `A client set the metadata key ${key}, which the agent ` +
+        'also uses and may overwrite. Use another key.',
+    )
   const refused = sources.command({ kind: 'publish', key, value })
   if (refused === undefined) return new HttpAnswer(204)
-  const next = 'Give a shorter key or value, or delete other facts first.'
+  const next = 'Use a shorter key or value, or delete other metadata of this node first.'
   return refuse(413, 'fact.refused', refused.reason, next)
 }
 
@@ -239,15 +251,16 @@ function watch(
   const given = last ?? from
   const after = last === undefined ? numberIn(from) : placeOf(last)
   if (after === undefined && given !== undefined) {
-    const message = `${JSON.stringify(given)} is no epoch.`
-    return refuse(400, 'watch.malformed', message, 'Give ?from= with a whole number.')
+    const message = `Invalid epoch ${JSON.stringify(given)}.`
+    return refuse(400, 'watch.malformed', message, 'Set ?from= to a non-negative integer.')
   }
   if (sources.ring().history.length === 0)
-    return ringless('there are no records', outside(sources)?.next)
+    return ringless('it has no ring history to watch', outside(sources)?.next)
   const oldest = records.serve(asked.response, after)
   if (oldest === undefined) return SENT
-  const message = `Records before epoch ${oldest} are no longer kept here.`
-  const next = `Watch from ${oldest}, or ask an agent that keeps more: historyRecords and historyBytes say how much.`
+  const message = `This agent's ring history has been trimmed and now starts at epoch ${oldest}.`
+  const next = msg`Watch from epoch ${oldest}, or use an agent with a longer history (see
+    ${setting('historyEpochs')} and ${setting('historyBytes')}).`
   return refuse(410, 'history.trimmed', message, next)
 }
 
@@ -256,7 +269,7 @@ function numberIn(text: string | undefined): number | undefined {
 }
 
 function tooMany({ streams }: ApiSources): HttpAnswer {
-  const message = `${streams} programs listen already.`
-  const next = 'End one of them, ask another agent, or raise --api-streams.'
+  const message = `The limit of ${streams} event streams has been reached.`
+  const next = msg`Close a stream, use another agent, or raise ${setting('apiStreams')}.`
   return refuse(503, 'events.full', message, next)
 }

@@ -11,6 +11,7 @@ import { grouped } from '../../base/grouped.js'
 import { known } from '../../base/assert.js'
 import { parsedJson } from '../../base/json.js'
 import { LEVELS, type Level } from '../../base/level.js'
+import { command, msg, setting } from '../../base/message.js'
 import { shellWord } from '../../base/shell-word.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { Route } from '../../client/routes.js'
@@ -76,26 +77,28 @@ export const UNTAKEN_BYTES = 128 * 1024 * 1024
 const ROW_TOO_LONG = refuse(
   413,
   'kv.too-long',
-  `A key has at most ${ROW_KEY_BYTES} bytes and a value ${ROW_VALUE_BYTES}.`,
-  'Write less.',
+  `The row is too large: the limit is ${ROW_KEY_BYTES} bytes for ` +
+    `a key and ${ROW_VALUE_BYTES} bytes for a value.`,
+  'Use a shorter key, or split the value over several rows.',
 )
 const BATCH_TOO_LONG = refuse(
   413,
   'kv.too-long',
-  `A batch has at most ${FACT_BODY} bytes.`,
-  'Write less at a time.',
+  `The batch exceeds the limit of ${FACT_BODY} bytes.`,
+  'Split it into smaller batches.',
 )
 const HALF_CHARACTER = refuse(
   400,
   'request.encoding',
-  'The key has half a character (a lone surrogate), and so stands for the row of another key of this batch.',
-  'It was not written: give a key that is text.',
+  'The key contains a lone surrogate, and collides with ' +
+    'another key of this batch when encoded as UTF-8.',
+  'This row was not written. Use well-formed Unicode keys.',
 )
 const BUSY = refuse(
   503,
   'kv.busy',
-  'This node has too many operations under way.',
-  'Try again with fewer at a time.',
+  'This node has too many requests in flight.',
+  'Retry with lower concurrency.',
 )
 
 const utf8 = new TextEncoder()
@@ -116,7 +119,8 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
     hasWarned = true
     sources.log.say(
       'warn',
-      'A program writes keys with half a character (a lone surrogate). Those that differ only there are one row: give keys that are text.',
+      'A client is writing keys that contain lone surrogates. Keys that differ only ' +
+        'in those overwrite each other. Use well-formed Unicode keys.',
     )
   }
 
@@ -173,22 +177,38 @@ export function readRowQuery(
 ): RowQuery | HttpAnswer {
   const level = LEVELS.find((each) => each === (query['level'] ?? 'QUORUM').toUpperCase())
   if (level === undefined) {
-    return malformed(`${query['level'] ?? ''} is no level`, `Give one of ${LEVELS.join(', ')}.`)
+    return malformed(
+      `unknown consistency level ${query['level'] ?? ''}`,
+      `Use one of: ${LEVELS.join(', ')}.`,
+    )
   }
   const patience = Number(query['timeout'] ?? PATIENCE)
   if (!(patience >= 1 && patience <= PATIENCE_MAX)) {
-    return malformed('the timeout is no time', `Give milliseconds from 1 to ${PATIENCE_MAX}.`)
+    return malformed(
+      '`timeout` is not a number in the allowed range',
+      `Use a value from 1 to ${PATIENCE_MAX} milliseconds.`,
+    )
   }
   const seen = query['seen'] === undefined ? NO_MOMENT : momentOf(query['seen'])
-  if (seen === undefined) return malformed('`seen` is no stamp', 'Give it as an answer said it.')
+  if (seen === undefined)
+    return malformed(
+      '`seen` is not a valid timestamp',
+      'Pass a timestamp from an earlier response unchanged.',
+    )
   const again = query['stamp'] === undefined ? undefined : stampOf(query['stamp'])
   if (query['stamp'] !== undefined && again === undefined)
-    return malformed('`stamp` is no stamp', 'Give it as an answer said it.')
+    return malformed(
+      '`stamp` is not a valid timestamp',
+      'Pass a timestamp from an earlier response unchanged.',
+    )
   const asked = { keyspace, patience, seen, ...(again && { again }) }
   if (query['fence'] === undefined) return { ...asked, level }
   const fence = readFence(query['fence'])
   if (fence === undefined)
-    return malformed('`fence` is no token of a lock', 'Give NAME:TOKEN, such as nightly:7.')
+    return malformed(
+      '`fence` is not a valid fencing token',
+      'Use the form LOCK:TOKEN, such as nightly:7.',
+    )
   return { ...asked, level: levelWithFence(level), fence }
 }
 
@@ -251,12 +271,15 @@ function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | Ht
 function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpAnswer {
   if (wrote.kind === 'busy') return BUSY
   if (wrote.kind === 'too far ahead') {
-    const message = `The stamp in ${asked.again ? '`stamp` or `seen`' : '`seen`'} is more than an hour ahead of this node.`
+    const message =
+      `The timestamp in ${asked.again ? '`stamp` or `seen`' : '`seen`'} ` +
+      "is more than an hour ahead of this node's clock."
     return refuse(
       409,
       'kv.clock',
       message,
-      'Set the clocks of the nodes. If they are right by now, write again without that stamp.',
+      'Synchronize the clocks of the nodes. If they are already ' +
+        'correct, retry the write without that timestamp.',
     )
   }
   const { outcome, stamp: tried } = wrote
@@ -317,9 +340,13 @@ export async function serveBatch(
   if (strange !== undefined) return strange
   const count = lengthOf(body)
   if (count > BATCH_MAX)
-    return malformed(`a batch has at most ${BATCH_MAX} rows, not ${count}`, 'Send several.')
+    return malformed(
+      `the batch has ${count} rows, and the limit is ${BATCH_MAX}`,
+      'Split it into smaller batches.',
+    )
   const read = v.safeParse(wishes.batch, body)
-  if (!read.success) return malformed('the batch cannot be read', 'See docs/api.md for its shape.')
+  if (!read.success)
+    return malformed('the body is not a valid batch', 'See docs/api.md for the format.')
   // Read no faster than the client takes the answer: a short request may ask for more than fits in memory.
   if ('get' in read.output)
     return new HttpAnswer(200, spaced(piecesOf(kv, asked, read.output.get, rooms, done)))
@@ -441,7 +468,7 @@ export async function getReplicas(
 
 function silenceOf(answer: Answer | undefined): string {
   if (answer?.kind === 'refused') return answer.why
-  return answer === undefined ? 'no answer' : 'its ranges have just changed'
+  return answer === undefined ? 'no response' : 'its ranges changed during the request'
 }
 
 // Rows that a lock guards: `?fence=NAME:TOKEN`.
@@ -465,33 +492,41 @@ function lockRefusal(
   fence: Fence | undefined,
 ): ErrorBody | undefined {
   if (trouble === 'level') {
-    const message = `Rows check tokens from feature level ${FEATURE_LEVELS.rowFencing} on, and this cluster is below.`
-    const next =
-      'Nothing was done. Start every agent with this version, then `murmur config upgrade`.'
+    const message =
+      'Fencing tokens on rows need feature level ' +
+      `${FEATURE_LEVELS.rowFencing}, and the cluster is at a lower ` +
+      'level.'
+    const next = msg`Nothing was changed. Upgrade every agent, then run ${command('config upgrade')}.`
     return errorBody('kv.level', message, next)
   }
   if (trouble !== 'guarded' || guard === undefined) return undefined
   const { lock, token } = guard
-  const message = `The row ${JSON.stringify(key)} is guarded by the lock ${JSON.stringify(lock)}, token ${token}.`
+  const message =
+    `The row ${JSON.stringify(key)} is fenced by the lock ` +
+    `${JSON.stringify(lock)} with fencing token ${token}.`
   return errorBody('kv.guarded', message, nextFor(lock, fence))
 }
 
 function nextFor(lock: string, fence: Fence | undefined): string {
   if (fence === undefined)
-    return `Take that lock and show its token: --fence ${shellWord(`${lock}:TOKEN`)}.`
-  if (fence.lock !== lock) return 'Show the token of that lock; a row has one lock.'
-  return 'Another holder was granted the lock since: end your work.'
+    return `Acquire that lock and pass its fencing token: --fencing-token ${shellWord(`${lock}:TOKEN`)}.`
+  if (fence.lock !== lock)
+    return 'Pass a fencing token of that lock. A row can be fenced by only one lock.'
+  return (
+    'Your fencing token is stale: the lock has since been granted to ' +
+    'another holder. Stop the work that the lock protects.'
+  )
 }
 
 // What is refused, and how versions are told.
 
 export function withoutRows(): HttpAnswer {
-  const message = 'This agent keeps no rows.'
-  return refuse(409, 'kv.off', message, 'Start the agents with --kv.')
+  const message = 'The key-value store is not enabled on this agent.'
+  return refuse(409, 'kv.off', message, msg`Start all agents with ${setting('kv')}.`)
 }
 
 function malformed(what: string, next: string): HttpAnswer {
-  return refuse(400, 'kv.malformed', `The request cannot be read: ${what}.`, next)
+  return refuse(400, 'kv.malformed', `Invalid request: ${what}.`, next)
 }
 
 /** Why a request needed more replicas than its consistency level. */
@@ -516,8 +551,10 @@ function failed(
   const { trouble, short, said } = outcome
   if (trouble === 'no keyspace') return noKeyspace(keyspace, record)
   if (trouble === 'forgotten') {
-    const message = `${JSON.stringify(key)} at ${level}: nobody can say any more whether this write was done.`
-    const next = 'Read the row. If it should still have that value, write it without `stamp`.'
+    const message =
+      `${JSON.stringify(key)} at ${level}: this retry is too old to ` +
+      'determine whether the original write was applied.'
+    const next = 'Read the row. If it still needs this value, write it again without `stamp`.'
     return refuse(409, 'kv.forgotten', message, next)
   }
   const names = (ids: readonly string[]): string =>
@@ -533,23 +570,27 @@ function failed(
     const { needed, got, missing, refused } = each
     if (isTooFew(each))
       return got + missing.length === 0
-        ? `no node ${level === 'LOCAL_QUORUM' ? 'of this datacenter ' : ''}keeps this row`
-        : `${needed} replicas are needed, and the row has only ${got + missing.length}`
+        ? `the row has no replicas${level === 'LOCAL_QUORUM' ? ' in this datacenter' : ''}`
+        : `${needed} replicas are required, but the row has only ${got + missing.length}`
     return trouble === 'unavailable'
-      ? `${needed} replicas are needed, and these are down: ${names(refused)}`
-      : `${needed} replicas are needed, ${got} answered, not ${names(missing)}`
+      ? `${needed} replicas are required, but these are down: ${names(refused)}`
+      : `${needed} replicas are required, but ${got} responded (no response from ${names(missing)})`
   })
   const why = [...lacks, ...said.map((each) => withName(record, each))].join('; ')
   const escalation = outcome.escalation ? ` ${ESCALATIONS[outcome.escalation]}` : ''
   const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.${escalation}`
   const away = short.flatMap(({ refused }) => refused.map((hostId) => nameIn(record, hostId)))
   const helps = short.some(isTooFew)
-    ? `Ask at a level that its copies can meet, or give it more: \`murmur keyspace alter ${keyspace} --replication DC=N,...\`, with every datacenter that is to keep it.`
-    : `${say({ do: 'start', nodes: [...new Set(away)] })} \`murmur doctor\` has further steps.`
+    ? msg`Use a lower consistency level, or raise the replication factor with
+      ${command('keyspace alter', keyspace, '--replication', 'DC=N,...')}, listing every
+      datacenter that should have replicas.`
+    : msg`${say({ do: 'start', nodes: [...new Set(away)] })} Run ${command('doctor')} for
+      further steps.`
   const next =
     trouble === 'unavailable'
-      ? `Nothing was done. ${helps}`
-      : `${tried ? 'The write may have been done all the same: try' : 'Try'} again, or see \`murmur doctor\`.`
+      ? msg`Nothing was changed. ${helps}`
+      : msg`${tried ? 'The write may have been applied. ' : ''}Retry, or run
+        ${command('doctor')}.`
   const { error } = errorBody(`kv.${trouble}`, message, next)
   const stamp = tried && { stamp: stampText(tried) }
   return new HttpAnswer(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
@@ -562,9 +603,13 @@ function isTooFew({ needed, got, missing }: Failure['short'][number]): boolean {
 
 function noKeyspace(keyspace: string, record: RingRecord | undefined): HttpAnswer {
   if (record === undefined)
-    return ringless('it knows no keyspace', '`murmur doctor` says what it waits for.')
-  const message = `There is no keyspace ${keyspace}.`
-  const next = 'Create it: `murmur keyspace create NAME --replication dc1=3`.'
+    return ringless(
+      'it has no keyspaces',
+      msg`Run ${command('doctor')} to see what it is
+      waiting for.`,
+    )
+  const message = `Unknown keyspace ${keyspace}.`
+  const next = msg`Create it with ${command('keyspace create NAME --replication dc1=3')}.`
   return refuse(404, 'kv.no-keyspace', message, next)
 }
 

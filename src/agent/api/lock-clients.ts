@@ -66,7 +66,7 @@ export function lockHandlers({ locks, journal }: ApiSources) {
     wish: LockOptions,
     response: ServerResponse,
   ): Promise<HttpAnswer> => {
-    if (streams.full) return tooMany(`${LOCK_STREAMS} locks are kept by streams`)
+    if (streams.full) return tooMany(`The limit of ${LOCK_STREAMS} lock streams`)
     const { client, gone, mayBeat } = enter(response, (_, why) => {
       streams.write(response, lineOf({ event: 'lost', why: why.message }))
       // A stopping agent waits until the client ends it.
@@ -99,10 +99,11 @@ export function lockHandlers({ locks, journal }: ApiSources) {
   ): Promise<HttpAnswer> => {
     const client = clients.get(session)
     if (client === undefined) {
-      const message = 'There is no such session at this agent, or its stream has ended.'
-      return refuse(404, 'session.unknown', message, 'Open one with POST /v1/sessions.')
+      const message = 'Unknown session: it has ended, or it belongs to another agent.'
+      return refuse(404, 'session.unknown', message, 'Open a new session with POST /v1/sessions.')
     }
-    if (client.size >= SESSION_LOCKS) return tooMany(`This session has ${SESSION_LOCKS} locks`)
+    if (client.size >= SESSION_LOCKS)
+      return tooMany(`The limit of ${SESSION_LOCKS} locks per session`)
     const stop = new AbortController()
     let lock: Lock | undefined
     response.once('close', () => {
@@ -128,7 +129,10 @@ export function lockHandlers({ locks, journal }: ApiSources) {
       const refused = nameRefusal(name)
       if (refused !== undefined) return refused
       if (wait !== undefined && !/^\d{1,12}$/.test(wait))
-        return malformed('`wait` is no time', 'Give whole milliseconds, 0 to try once.')
+        return malformed(
+          '`wait` is not a valid duration',
+          'Use a whole number of milliseconds, or 0 to try once.',
+        )
       const wish = { wait: wait === undefined ? undefined : Number(wait), note }
       return session === '' ? hold(name, wish, response) : take(name, wish, session, response)
     },
@@ -136,8 +140,8 @@ export function lockHandlers({ locks, journal }: ApiSources) {
       const number = Number(token)
       if (!/^\d+$/.test(token) || !Number.isSafeInteger(number))
         return malformed(
-          '`token` is no token',
-          'Give ?token= with the number that came with the lock.',
+          '`token` is not a valid fencing token',
+          'Set ?token= to the fencing token that was returned with the lock.',
         )
       for (const [place, client] of clients) {
         const lock = client.find(name, number)
@@ -146,13 +150,15 @@ export function lockHandlers({ locks, journal }: ApiSources) {
         if (typeof place !== 'string') place.end()
         return new HttpAnswer(204)
       }
-      const message = 'No client of this agent holds this lock with this token.'
-      const next = 'Nothing was done: the lock was released or lost, or another agent granted it.'
+      const message = 'No client of this agent holds the lock with this fencing token.'
+      const next =
+        'Nothing was changed. The lock was already released or ' +
+        'lost, or it was acquired through another agent.'
       return refuse(404, 'lock.unknown', message, next)
     },
     /** The stream holds whatever is taken in its name. */
     'POST /v1/sessions': ({ response }) => {
-      if (sessions.full) return tooMany(`${SESSIONS} sessions are open`)
+      if (sessions.full) return tooMany(`The limit of ${SESSIONS} sessions`)
       const session = randomUUID()
       const { gone, mayBeat } = enter(session, ({ name, token }, why) =>
         sessions.write(response, lineOf({ event: 'lost', name, token, why: why.message })),
@@ -176,7 +182,7 @@ export function nameRefusal(name: string): HttpAnswer | undefined {
 }
 
 function malformed(what: string, next: string): HttpAnswer {
-  return refuse(400, 'lock.malformed', `The request cannot be read: ${what}.`, next)
+  return refuse(400, 'lock.malformed', `Invalid request: ${what}.`, next)
 }
 
 /** The end of a stream that never held the lock. */
@@ -187,8 +193,8 @@ function refusedLine(error: unknown): string {
 }
 
 function tooMany(what: string): HttpAnswer {
-  const next = 'Release some, or ask another agent.'
-  return refuse(503, 'lock.full', `${what}: this agent takes no more.`, next)
+  const next = 'Release unused locks and sessions, or use another agent.'
+  return refuse(503, 'lock.full', `${what} has been reached.`, next)
 }
 
 /** The locks of one client, until its stream ends. */
@@ -245,7 +251,10 @@ class Client {
         if (why instanceof LockError && why.code !== 'lock.lost') throw why
         if (wait !== undefined) wait -= monotonic() - asked
         if (wait !== undefined && wait <= 0)
-          throw new LockError('lock.majority', `The voters answer too late for the lock ${name}.`)
+          throw new LockError(
+            'lock.majority',
+            `Timed out acquiring the lock ${name}: the lock voters respond too slowly.`,
+          )
       }
     } finally {
       this.waits.delete(stop)
@@ -286,7 +295,7 @@ class Client {
 
 /** Why nobody waits any more. */
 function clientGone(): LockError {
-  return new LockError('lock.closed', 'The client has gone.')
+  return new LockError('lock.closed', 'The client disconnected.')
 }
 
 function keyOf({ name, token }: Pick<Lock, 'name' | 'token'>): string {

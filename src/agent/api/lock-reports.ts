@@ -29,8 +29,8 @@ export function lockReportHandlers({ locks }: ApiSources) {
       if (request.method === 'HEAD')
         return new HttpAnswer(200, null, { 'content-type': LINES.type })
       if (watch.full) {
-        const message = `${LOCK_WATCHERS} programs watch locks already.`
-        return refuse(503, 'events.full', message, 'End one of them, or ask another agent.')
+        const message = `The limit of ${LOCK_WATCHERS} lock watchers has been reached.`
+        return refuse(503, 'events.full', message, 'Close a watch, or use another agent.')
       }
       watch.serve(response, { prefix, holder })
       return SENT

@@ -1,4 +1,5 @@
 /** Finds the node that a request names by host id, name or address. */
+import { command, msg } from '../../base/message.js'
 import type { MemberView } from '../../gossip/view.js'
 import type { HttpAnswer } from './answer.js'
 import { refuse } from './refusal.js'
@@ -29,11 +30,17 @@ export function nodeMeant<N extends Named>(view: Known<N>, called: string): N | 
   const found = membersCalled(view, called)
   const [only] = found
   if (only === undefined) {
-    const message = `No node called ${called} is known here.`
-    return refuse(404, 'node.unknown', message, 'Ask /v1/status for the names.')
+    const message = `Unknown node ${called}.`
+    return refuse(
+      404,
+      'node.unknown',
+      message,
+      msg`List the nodes with ${command('status')} or
+      GET /v1/status.`,
+    )
   }
   if (found.length === 1) return only
   const ids = found.map(({ hostId }) => hostId).join(', ')
-  const message = `${found.length} nodes are called ${called}: ${ids}.`
-  return refuse(409, 'node.ambiguous', message, 'Ask again by host id.')
+  const message = `${found.length} nodes are named ${called}: ${ids}.`
+  return refuse(409, 'node.ambiguous', message, 'Use the host ID instead of the name.')
 }

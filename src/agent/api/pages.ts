@@ -24,6 +24,6 @@ export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpAnsw
     const page = await readFile(path).catch(() => undefined)
     if (page !== undefined) return new HttpAnswer(200, page, HEADERS)
   }
-  const message = 'The page was not built with this agent.'
-  return refuse(404, 'dashboard.missing', message, 'Run `npm run build`, then ask again.')
+  const message = 'This build of the agent does not include the web pages.'
+  return refuse(404, 'dashboard.missing', message, 'Run `npm run build`, then reload.')
 }

@@ -30,8 +30,8 @@ const LATE = 'ERR_HTTP_REQUEST_TIMEOUT'
 
 const CLOSED = errorBody(
   'api.closed',
-  'This agent is stopping, and has not begun this request.',
-  'Ask another agent.',
+  'This agent is shutting down and did not process the request.',
+  'Send it to another agent.',
 )
 
 interface ReceptionOptions {
@@ -91,8 +91,8 @@ export class Reception {
     if (!hasSeat) {
       const body = errorBody(
         'api.full',
-        'This agent serves too many requests at the moment.',
-        'Try again.',
+        'This agent has too many requests in flight.',
+        'Retry later.',
       )
       const headers = {
         'content-type': 'application/json',
@@ -140,11 +140,16 @@ export class Reception {
 
 function unreadable({ code }: NodeJS.ErrnoException): ErrorBody {
   if (code === LATE)
-    return errorBody('request.unreadable', 'The request did not arrive in time.', 'Send it again.')
+    return errorBody('request.unreadable', 'Timed out reading the request.', 'Retry the request.')
   if (code !== 'HPE_HEADER_OVERFLOW')
-    return errorBody('request.unreadable', 'This is no request of HTTP/1.1.', 'Send one.')
-  const message = `The path and the headers of a request have at most ${maxHeaderSize} bytes.`
-  const next = 'Send less. A row with so long a key is asked for in a batch: POST /v1/kv/KEYSPACE.'
+    return errorBody(
+      'request.unreadable',
+      'Malformed HTTP request.',
+      'Send a valid HTTP/1.1 request.',
+    )
+  const message = `The request path and headers exceed the limit of ${maxHeaderSize} bytes.`
+  const next =
+    'Shorten them. To access a row with a very long key, use a batch: POST /v1/kv/KEYSPACE.'
   return errorBody('request.too-long', message, next)
 }
 

@@ -3,7 +3,7 @@
  * about it. An error may quote what it refuses, but does not send a megabyte of it back.
  */
 import { sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
-import { StructuredMessage, type MessageText } from '../../base/message.js'
+import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
 import { HttpAnswer } from './answer.js'
 
 /**
@@ -63,10 +63,10 @@ export function ringless(
   lack: string,
   next: MessageText | readonly AdvisedStep[] = FOUND,
 ): HttpAnswer {
-  const message = `This agent belongs to no ring yet, so ${lack}.`
+  const message = `This agent has not joined a ring yet, so ${lack}.`
   return refuse(409, 'ring.none', message, next)
 }
 
 /** People also type a change while the ring is still being founded, and then only have to wait. */
-const FOUND =
-  'Found one with `murmur cluster found`; with --wait it returns once the ring is there.'
+const FOUND = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
+    exists.`

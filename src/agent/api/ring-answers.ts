@@ -91,7 +91,7 @@ function ofKeyspace<T>(
 ): T | HttpAnswer {
   return withKeyspace(question, sources, (keyspace, held) =>
     keyspace === undefined
-      ? refused('keyspace.refused', 'The question names no keyspace.', 'Add ?keyspace=NAME.')
+      ? refused('keyspace.refused', 'The parameter `keyspace` is required.', 'Add ?keyspace=NAME.')
       : answer(keyspace, held),
   )
 }
@@ -106,7 +106,11 @@ function withKeyspace<T>(
   const { keyspace: name, replication } = question
   if (name === undefined) {
     if (replication === undefined) return answer(undefined, held)
-    return refused('keyspace.refused', 'A replication is that of a keyspace.', 'Name it too.')
+    return refused(
+      'keyspace.refused',
+      'The parameter `replication` requires a keyspace.',
+      'Add ?keyspace=NAME.',
+    )
   }
   const agreed = held && keyspaceIn(held.record, name)
   if (agreed !== undefined && replication === undefined) return answer(agreed, held)
@@ -128,16 +132,17 @@ function recordAt(
   const found = history.find(({ record }) => String(record.epoch) === epoch)
   if (found !== undefined) return found
   const [oldest, newest] = [history[0]?.record.epoch, history.at(-1)?.record.epoch]
-  const message = `This agent has no record of epoch ${JSON.stringify(epoch)}.`
-  const kept = `It keeps those from ${oldest} to ${newest}.`
+  const message = `Epoch ${JSON.stringify(epoch)} is not in this agent's ring history.`
+  const kept = `Epochs ${oldest} to ${newest} are available.`
   return refuse(410, 'history.trimmed', message, newest ? kept : 'There is no ring yet.')
 }
 
 /** A guess at its copies would look like an answer. */
 function unknownKeyspace(name: string, names: readonly string[]): HttpAnswer {
   const near = nearest(name, names)
-  const next = near === undefined ? `The ring has ${names.join(', ')}.` : `Did you mean ${near}?`
-  return refused('keyspace.refused', `There is no keyspace ${JSON.stringify(name)}.`, next)
+  const next =
+    near === undefined ? `Existing keyspaces: ${names.join(', ')}.` : `Did you mean ${near}?`
+  return refused('keyspace.refused', `Unknown keyspace ${JSON.stringify(name)}.`, next)
 }
 
 /** The bytes of `key` as UTF-8, or of `hex`. */
@@ -145,8 +150,8 @@ function keyOf({ key, hex }: KeyQuestion): Uint8Array | HttpAnswer {
   if (hex === undefined && key !== undefined) return encodeUtf8(key)
   if (hex !== undefined && key === undefined && /^([0-9a-f]{2})*$/i.test(hex))
     return Uint8Array.from(Buffer.from(hex, 'hex'))
-  const next = 'Give ?key=TEXT, or ?hex= with pairs of hexadecimal digits.'
-  return refused('key.refused', 'The question names no key that can be read.', next)
+  const next = 'Pass either ?key=TEXT, or ?hex= with an even number of hexadecimal digits.'
+  return refused('key.refused', 'The key is missing or invalid.', next)
 }
 
 function refused(code: string, message: string, next: string): HttpAnswer {

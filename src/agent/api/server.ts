@@ -101,7 +101,7 @@ function apiOf(door: ApiDoor, place: Omit<Api, 'retire' | 'close'>): Api {
 
 function postOf(server: WebServer, host: string, port: number): ListeningAddress {
   return {
-    address: `the API's ${joinAddress(host, port)}`,
+    address: `HTTP ${joinAddress(host, port)} (API)`,
     stands: () => isBoundTo(port, server),
     open: () => listenOn(closePort(server), host, port, 'api'),
   }
@@ -178,6 +178,6 @@ function fail(request: IncomingMessage, response: ServerResponse, error: unknown
   request.resume()
   if (!response.headersSent)
     response.writeHead(500, { 'keep-alive': REUSE, 'content-type': 'application/json' })
-  const body = errorBody('internal', errorText(error), 'Look into the log of the agent.')
+  const body = errorBody('internal', errorText(error), "See the agent's log for details.")
   response.end(JSON.stringify(body))
 }

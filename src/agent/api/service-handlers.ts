@@ -1,6 +1,7 @@
 /** Requests about services that run beside agents. */
 import { joinAddress } from '../../base/address.js'
 import { listed } from '../../base/listed.js'
+import { command, msg } from '../../base/message.js'
 import { OperatorError } from '../failure.js'
 import { HttpAnswer } from './answer.js'
 import type { Handlers } from './asked.js'
@@ -16,12 +17,13 @@ export function serviceHandlers({ services }: ApiSources): Pick<Handlers, Servic
     const meant = known.named(id).filter(({ node }) => node === known.self.node)
     const next =
       meant.length === 0
-        ? '`murmur services --json` shows the node and the id of each: ask the agent of that node.'
+        ? msg`Find the service's ID and node with ${command('services --json')}, then send the
+          request to that node's agent.`
         : `Did you mean ${listed(
             meant.map((each) => each.id),
             'or',
           )}?`
-    return refuse(404, 'service.unknown', `This agent tells of no service ${id}.`, next)
+    return refuse(404, 'service.unknown', `Service ${id} is not registered with this agent.`, next)
   }
   return {
     'GET /v1/services': ({ query: { name, tag } }) => {

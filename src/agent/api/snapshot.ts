@@ -2,6 +2,7 @@
  * `GET /v1/snapshot`: keyspaces, settings and all rows of the cluster as lines of JSON, for
  * `murmur snapshot`. The last line counts the rows: without it the snapshot is not whole.
  */
+import { command, msg, setting } from '../../base/message.js'
 import { isWritten } from '../../rows/store/guard.js'
 import { readRow } from '../../rows/row.js'
 import type { Entry } from '../../rows/storage.js'
@@ -32,18 +33,25 @@ export function serveSnapshot(
   const { snapshots } = sources
   const record = sources.record()?.record
   if (record === undefined)
-    return ringless('there is nothing to save', 'Ask one that does: `murmur status`.')
+    return ringless(
+      'there is nothing to back up',
+      msg`Use an agent that is a ring member;
+      ${command('status')} lists them.`,
+    )
   // An agent that may not join, since it lacks --kv, knows the record all the same.
   if (snapshots === undefined && keepsRows(record, sources)) {
-    const message = 'This agent keeps no rows, so it cannot save those of the ring.'
-    return refuse(409, 'kv.off', message, 'Ask one that was started with --kv.')
+    const message =
+      'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
+    return refuse(409, 'kv.off', message, msg`Use an agent started with ${setting('kv')}.`)
   }
   const nobody = { there: [], away: [], short: [] }
   const { there, away, short } = snapshots?.holders(record, partial) ?? nobody
   const lacking = away.map((hostId) => nameIn(record, hostId)).sort()
   if (short.length > 0 && !partial) {
-    const message = `${lacking.join(', ')} may have rows of ${short.join(', ')} that no other node has, and cannot be asked.`
-    const next = 'Start what is down, or save what there is with --partial.'
+    const message =
+      `The snapshot could miss rows of ${short.join(', ')} that exist ` +
+      `only on unavailable nodes: ${lacking.join(', ')}.`
+    const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
     return refuse(503, 'snapshot.partial', message, next)
   }
   /** The labels of keyspaces with a row that too few nodes can read. */

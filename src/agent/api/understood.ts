@@ -61,12 +61,15 @@ export function misunderstood(
   const reads = method === 'GET' || method === 'HEAD'
   if (reads && declared.exact !== true) return undefined
   if (decoded(path) === undefined)
-    return refused(`The path ${path} is no UTF-8`, 'Encode it with encodeURIComponent or the like.')
+    return refused(
+      `The path ${path} is not valid percent-encoded UTF-8`,
+      'Encode each path segment, for example with encodeURIComponent.',
+    )
   const condition = reads ? undefined : CONDITIONS.find((name) => headers[name] !== undefined)
   if (condition !== undefined)
     return refused(
-      `The condition ${condition} is not supported`,
-      'Nothing was done: send the request without it.',
+      `The conditional header ${condition} is not supported`,
+      'Nothing was changed. Send the request without it.',
     )
   if (query.size === 0) return undefined
   const { ignores = [] } = declared
@@ -85,9 +88,10 @@ export function strangeField(body: unknown, known: readonly string[] = []): Http
 // ANCHOR: unknown-name
 function unknownName(what: string, name: string, known: readonly string[]): HttpAnswer {
   const near = nearest(name, known)
-  const list = known.length === 0 ? 'it takes none' : `it takes ${known.join(', ')}`
-  const next = near === undefined ? list : `did you mean ${near}?`
-  return refused(`There is no ${what} ${JSON.stringify(name)} here`, `Nothing was done: ${next}`)
+  const list =
+    known.length === 0 ? 'This route accepts none.' : `This route accepts: ${known.join(', ')}.`
+  const next = near === undefined ? list : `Did you mean ${near}?`
+  return refused(`Unknown ${what} ${JSON.stringify(name)}`, `Nothing was changed. ${next}`)
 }
 // ANCHOR_END: unknown-name
 
@@ -101,12 +105,12 @@ export function refusedAsMeant(
   sources: ApiSources,
 ): HttpAnswer | undefined {
   const { name, hostId } = sources.journal.speaker
-  const next = 'Nothing was done. See who answers at this address now, and ask again.'
+  const next = 'Nothing was changed. Check which agent is at this address now, then retry.'
   if (host !== undefined && host !== hostId) {
-    const message = `This is ${name}, and the request is meant for another agent.`
+    const message = `The request was meant for another agent, but it reached ${name}.`
     return refuse(409, 'agent.other', message, next)
   }
   if (cluster === undefined || cluster === sources.ring().clusterId) return undefined
-  const message = `${name} is in another cluster than the request is meant for.`
+  const message = `The request was meant for another cluster than the one ${name} belongs to.`
   return refuse(409, 'cluster.other', message, next)
 }

@@ -1,8 +1,16 @@
 /** How an agent comes to its cluster with an empty data directory, in a sentence that does not found a second ring. */
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { AdvisedRefusal, AdvisedStep } from '../../base/advice.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
+import {
+  command,
+  joinMessages,
+  msg,
+  remoteCommand,
+  setting,
+  type MessageText,
+} from '../../base/message.js'
 import { shellWord } from '../../base/shell-word.js'
 import type { RestoredRing } from '../../cluster/durable-ring.js'
 import { memberOf, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
@@ -55,7 +63,7 @@ export function renewedHere(
 ): AdvisedStep[] {
   const former = formerOf(record, hostId)
   const node = former.as ?? hostId
-  const why = 'once `murmur drain --check` on this host says that it may stop'
+  const why = msg`once ${command('drain --check')} on this host reports that it is safe`.text
   return [{ do: 'stop', node, why }, ...startAnew(given, former)]
 }
 
@@ -86,17 +94,20 @@ export function comeBack(given: Given, { others, as }: Former = {}): AdvisedStep
   const needsCode = !isKnown && (keyring === ownKeyring(dataDir) || (!others && seeds.length === 0))
   const needsSeeds = !isKnown && !needsCode && seeds.length === 0
   const flags = [
-    ...(as === undefined || isAlone ? [] : [`--replace ${shellWord(as)}`]),
-    ...(needsCode ? ['--join CODE'] : []),
-    ...(needsSeeds ? [`--seeds ${(others ?? []).join()}`] : []),
+    ...(as === undefined || isAlone ? [] : [setting('replace', as)]),
+    ...(needsCode ? [setting('join', 'TOKEN')] : []),
+    ...(needsSeeds ? [setting('seeds', (others ?? []).join())] : []),
   ]
-  const added = flags.length === 0 ? '' : ` with ${flags.join(' and ')}`
-  const first = given.new && !isAlone ? ', and without --new' : ''
-  const where = needsCode ? ': `murmur cluster code` shows the CODE on another host' : ''
-  return { do: 'mend', how: `Start this agent again${added}${first}${where}` }
+  const added = flags.length === 0 ? '' : msg` with ${joinMessages(flags, ' and ')}`
+  const first = given.new && !isAlone ? msg`, and without ${setting('new')}` : ''
+  const where = needsCode
+    ? msg`. To get the TOKEN, run ${remoteCommand('cluster join-token')}
+    on another host`
+    : ''
+  return manualStep(msg`Start this agent again${added}${first}${where}`)
 }
 
-const LEFT_OUT: AdvisedStep = { do: 'mend', how: 'Leave it out' }
+const LEFT_OUT = manualStep(msg`Remove ${setting('replace')}`)
 
 /** What the data directory holds of the node. */
 interface Before {
@@ -114,13 +125,13 @@ interface Before {
 export function uselessReplace(
   configuration: Given & Pick<Configuration, 'replace'>,
   { restored, restoredRing: { record }, isEarlier }: Before,
-): AdvisedRefusal | undefined {
+): { readonly reason: MessageText; readonly steps: readonly AdvisedStep[] } | undefined {
   const { replace, dataDir, seeds, join: code } = configuration
   // `--new` refuses it.
   if (replace !== '' && record === null && seeds.length === 0 && code === '' && !configuration.new)
     return {
-      reason:
-        '--replace has no effect unless a member calls this address: this agent was told of no cluster',
+      reason: msg`${setting('replace')} is ignored until a member contacts this node: neither
+          ${setting('seeds')} nor ${setting('join')} is set`,
       steps: [comeBack(configuration)],
     }
   const own = restored && record && memberOf(record.record, restored.hostId)
@@ -129,18 +140,18 @@ export function uselessReplace(
   if (!own || !isMeant(own)) return undefined
   // It has taken the place of a node of its own name, and the flag still stands in its settings.
   if (record.record.banned.some((each) => each.as === 'replaced' && isMeant(each))) return undefined
-  const is = `the data directory ${dataDir} is that of ${own.name} itself`
+  const is = `the data directory ${dataDir} belongs to ${own.name} itself`
   // What the only member has is nowhere else.
   if (isEarlier && record.record.members.length > 1)
     throw new OperatorError(
       'replace.itself',
-      `This agent is to replace ${replace}, and ${is}.`,
+      `This agent cannot replace ${replace}: ${is}.`,
       startAnew(configuration, formerOf(record.record, own.hostId)),
     )
   const [stop, ...others] = renewedHere(configuration, record.record, own.hostId)
-  const renewed = stop ? [{ ...stop, why: `to get a new disk, ${stop.why}` }, ...others] : []
+  const renewed = stop ? [{ ...stop, why: `to replace its disk, ${stop.why}` }, ...others] : []
   return {
-    reason: `--replace has no effect: ${is}`,
+    reason: msg`${setting('replace')} is ignored: ${is}`,
     steps: [LEFT_OUT, ...(record.record.members.length > 1 ? renewed : [])],
   }
 }

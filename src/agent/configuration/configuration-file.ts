@@ -30,7 +30,8 @@ export async function readConfigurationFile(
   path: string,
   readFile: ReadFile,
 ): Promise<FileContent> {
-  if (!/\.(json|ya?ml)$/i.test(path)) return { problem: `${path}: name it .yaml, .yml or .json` }
+  if (!/\.(json|ya?ml)$/i.test(path))
+    return { problem: `${path}: the file name must end in .yaml, .yml or .json` }
   const read = await readFile(path).catch((error: unknown) => ({
     problem: unreadable(path, error),
   }))
@@ -38,7 +39,8 @@ export async function readConfigurationFile(
   let text = ''
   try {
     text = textOf(typeof read === 'string' ? Buffer.from(read) : read, CONFIGURATION_BYTES)
-    if (text.trim() === '') return { values: {}, warning: `${path} is empty: it sets nothing.` }
+    if (text.trim() === '')
+      return { values: {}, warning: `The configuration file ${path} is empty.` }
     return await contentOf(path, text)
   } catch (error) {
     const [says = 'cannot be parsed'] = errorText(error).split('\n')
@@ -58,8 +60,9 @@ async function contentOf(path: string, text: string): Promise<FileContent> {
   if (error !== undefined && !isJson) throw error
   const values: unknown = error === undefined ? valueOf(document) : JSON.parse(text)
   if (values === null || values === undefined)
-    return { values: {}, warning: `${path} sets nothing: it holds no names with values.` }
-  if (!isMapping(values)) return { problem: `${path}: give settings as names with values` }
+    return { values: {}, warning: `The configuration file ${path} contains no settings.` }
+  if (!isMapping(values))
+    return { problem: `${path}: expected a mapping of setting names to values` }
   return error === undefined
     ? named(withoutSelf(values), valueOf(documentOf(text, { schema: 'failsafe' })))
     : { values: withoutSelf(values) }
@@ -84,8 +87,8 @@ function asksForText(key: string): boolean {
 
 function unreadable(path: string, error: unknown): string {
   const [code] = errorCodes(error)
-  const why = code === 'ENOENT' ? 'there is no such file' : errorText(error)
-  return `${path}: cannot be read, ${why}`
+  const why = code === 'ENOENT' ? 'no such file' : errorText(error)
+  return `${path}: cannot read the file: ${why}`
 }
 
 /** Makes `config` an unknown name in a file: nobody would read the further file that it names. */

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { msg, setting } from '../../base/message.js'
 import { nearest } from '../../base/nearest.js'
 import { acceptedNames, environmentName, flagName, indexByKey } from '../../base/settings.js'
 import { settle, settleGiven, variableOf } from '../../base/settings.js'
@@ -103,7 +104,8 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
   // No error, for released builds took it, and agents on one machine do reach each other so.
   if (/^(0\.0\.0\.0|\[::\]):/.test(configuration.advertise))
     warnings.push(
-      `Other hosts cannot reach this agent at ${configuration.advertise}: give --advertise an address of this host.`,
+      msg`Other hosts cannot reach the advertised address ${configuration.advertise}. Set
+        ${setting('advertise')} to an address of this host.`.text,
     )
   return { kind: 'settled', configuration, warnings, misread: Object.fromEntries(misread) }
 }
@@ -212,7 +214,8 @@ function homed(path: unknown, warn: (text: string) => void = () => undefined): u
   const meant = join(homedir(), path.slice(1))
   if (!existsSync(path)) return meant
   warn(
-    `There is a folder that is really called ${path}, and it is used. To use ${meant}, move it there.`,
+    `Using the existing directory literally named ${path}; the tilde was ` +
+      `not expanded. To use ${meant}, move the directory there.`,
   )
   return path
 }

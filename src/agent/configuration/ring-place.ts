@@ -4,10 +4,11 @@
  */
 import { hostname } from 'node:os'
 import * as v from 'valibot'
+import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.js'
 import type { RestoredRing } from '../../cluster/durable-ring.js'
 import { memberOf, type RecordMember, tokensOfWeight } from '../../cluster/record/record.js'
 import type { Address } from '../../base/machine.js'
-import { shellWord } from '../../base/shell-word.js'
+
 import type { HostId } from '../../gossip/identity.js'
 import { OperatorError } from '../failure.js'
 
@@ -57,8 +58,10 @@ export function checkRingPlace(
 function exchanged({ name }: RecordMember, owner: RecordMember): OperatorError {
   return new OperatorError(
     'place.changed',
-    `This is the data directory of ${name}, and this agent was started as ${owner.name}, at ${owner.address}.`,
-    `Start it with the data directory of ${owner.name}, which may be on the host of ${name} now, and ${name} with this one.`,
+    `The data directory belongs to ${name}, but this agent was started with ` +
+      `the name and address of ${owner.name} (${owner.address}).`,
+    `The two data directories may have been swapped. Start ${owner.name} with its own, ` +
+      `which may be on the host of ${name}, and start ${name} with this one.`,
   )
 }
 
@@ -71,13 +74,13 @@ function refusal(
   held: RingPlace,
   changed: readonly (keyof RingPlace)[],
 ): OperatorError {
-  const flags = (place: RingPlace): string =>
-    changed.map((key) => `--${key} ${shellWord(String(place[key]))}`).join(' ')
+  const flags = (place: RingPlace): MessageText =>
+    joinMessages(changed.map((key) => setting(key, place[key])))
   return new OperatorError(
     'place.changed',
-    `This node is a member of the ring with ${flags(held)}, and was started with ${flags(given)}.`,
-    `Start it with ${flags(held)}. To change that, decommission it first (murmur decommission), ` +
-      'then start it with an empty data directory, without --new.',
+    msg`This node joined the ring with ${flags(held)}, but was started with ${flags(given)}.`,
+    msg`Start it with ${flags(held)}. To change the value, run ${command('decommission')} first,
+      then start the node with an empty data directory and without ${setting('new')}.`,
   )
 }
 

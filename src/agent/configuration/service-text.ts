@@ -23,7 +23,7 @@ const WORDS =
 export function readService(text: string): ServiceSetting | string {
   const [, name = '', host, port, rest = ''] =
     /^([^\s:]*):(?:(\S+):)?(\d+)(?: +(.*))?$/s.exec(text.trim()) ?? []
-  if (name === '') return `${JSON.stringify(text)} is no service, give NAME:PORT`
+  if (name === '') return `invalid service ${JSON.stringify(text)}; expected NAME:PORT`
   const [words = '', command] = rest.split(/(?:^| )command=(.*)/s)
   const tags: string[] = []
   const texts = new Map<string, string>()
@@ -35,7 +35,7 @@ export function readService(text: string): ServiceSetting | string {
     else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
     else if (key === 'http' || key === 'https') fields[key] = value
     else if (key === 'every' || key === 'heartbeat') fields[key] = Number(value)
-    else return `${JSON.stringify(word)} says nothing of a service, give ${WORDS}`
+    else return `unknown service option ${JSON.stringify(word)}; valid options are ${WORDS}`
   }
   const read = v.safeParse(wishes.service, { ...fields, texts: Object.fromEntries(texts) })
   if (read.success) return { ...read.output, ...(command !== undefined && { command }) }

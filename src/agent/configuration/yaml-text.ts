@@ -32,6 +32,8 @@ export function valueOf(document: Document): unknown {
   } catch (error) {
     // A few lines of aliases of aliases stand for gigabytes.
     if (!errorText(error).startsWith('Excessive alias')) throw error
-    throw new TypeError(`its aliases stand for more than ${ALIASES} others: write them out`)
+    throw new TypeError(
+      `the YAML aliases expand to more than ${ALIASES} values; replace them with literal values`,
+    )
   }
 }

@@ -29,7 +29,7 @@ export class ConsulRefusal extends Error {
 export function restOf(path: string, start: string): string {
   const rest = decoded(path.slice(start.length))
   if (rest !== undefined) return rest
-  throw new ConsulRefusal(400, `The path has an escape that is none: ${path}`)
+  throw new ConsulRefusal(400, `Invalid percent-encoding in the path ${path}`)
 }
 
 export function json(value: unknown): HttpAnswer {
@@ -50,7 +50,9 @@ export function plain(status: number, message: string): HttpAnswer {
 }
 
 export function unsupported(what: string): ConsulRefusal {
-  const message = `This agent speaks the parts of Consul's API that Patroni and readers of services use, and not ${what}. Nothing was done.`
+  const message =
+    `Not supported: ${what}. This agent implements only the parts of Consul's API ` +
+    'needed for Patroni and service discovery. Nothing was changed.'
   return new ConsulRefusal(501, message)
 }
 
@@ -60,13 +62,15 @@ const COMMON = ['token', 'dc']
 /** Refuses unknown parameters: without what they ask for, the request would do something else. */
 export function checkQuery({ method, path, query }: ConsulCall, known: readonly string[]): void {
   for (const name of query.keys())
-    if (![...COMMON, ...known].includes(name)) throw unsupported(`${method} ${path} with ${name}`)
+    if (![...COMMON, ...known].includes(name))
+      throw unsupported(`${method} ${path} with the parameter ${name}`)
 }
 
 export function numberIn(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name)
   if (text === null) return undefined
-  if (!/^\d{1,15}$/.test(text)) throw new ConsulRefusal(400, `${name}=${text} is no number`)
+  if (!/^\d{1,15}$/.test(text))
+    throw new ConsulRefusal(400, `Invalid ${name}=${text}: expected a non-negative integer`)
   return Number(text)
 }
 
@@ -74,7 +78,7 @@ export function numberIn(query: URLSearchParams, name: string): number | undefin
 export function flagIn(query: URLSearchParams, name: string): boolean {
   const text = query.get(name) ?? ''
   if (/^(1|t|true|0|f|false)$/i.test(text)) return /^[1t]/i.test(text)
-  throw new ConsulRefusal(400, `Give ${name}=true or ${name}=false`)
+  throw new ConsulRefusal(400, `Invalid ${name}: expected ${name}=true or ${name}=false`)
 }
 
 /** The fields of an object or of a body, by their names in lower case: Consul ignores the case, and what is null. */
@@ -90,7 +94,10 @@ const UNITS: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 
 /** The milliseconds of a duration in Go's form, such as 9.8s or 1m30s. */
 export function spanOf(text: string): Millis {
   if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text))
-    throw new ConsulRefusal(400, `${JSON.stringify(text)} is no time, such as 10s`)
+    throw new ConsulRefusal(
+      400,
+      `Invalid duration ${JSON.stringify(text)}: expected a value such as 10s`,
+    )
   return [...text.matchAll(/([\d.]+)([a-z]+)/g)].reduce(
     (sum, [, number, unit = '']) => sum + Number(number) * (UNITS[unit] ?? 0),
     0,

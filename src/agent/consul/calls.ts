@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import * as v from 'valibot'
 import type { Millis } from '../../base/machine.js'
+import { command, msg, type MessageText } from '../../base/message.js'
 import { FEATURE_LEVELS } from '../../cluster/record/features.js'
 import type { RingRecord } from '../../cluster/record/record.js'
 import { HttpAnswer } from '../api/answer.js'
@@ -50,7 +51,7 @@ export async function answerTo(
     return (await catalogueAnswer(call, services)) ?? (await answer(call, registry, services))
   } catch (error) {
     if (error instanceof ConsulRefusal) return plain(error.status, error.message)
-    if (error instanceof Unavailable) return plain(500, sentenceOf(error, record()))
+    if (error instanceof Unavailable) return plain(500, String(sentenceOf(error, record())))
     throw error
   }
 }
@@ -168,12 +169,10 @@ async function create(call: ConsulCall, registry: Registry): Promise<HttpAnswer>
   if (!read.success) {
     const [{ path = [], message }] = read.issues
     const field = path.map(({ key }) => String(key)).join('.')
-    throw unsupported(
-      `a session whose ${field || 'description'} is another than Patroni's (${message})`,
-    )
+    throw unsupported(`a session with this ${field || 'request body'} (${message})`)
   }
   const { name, lockdelay, behavior, ttl: span } = read.output
-  if (spanOf(lockdelay) > DELAY_MOST) throw unsupported(`a session with the LockDelay ${lockdelay}`)
+  if (spanOf(lockdelay) > DELAY_MOST) throw unsupported(`a session with LockDelay ${lockdelay}`)
   const ttl = spanOf(span)
   if (ttl < TTL_LEAST || ttl > TTL_MOST) {
     const bounds = `[${TTL_LEAST / 1000}s=${TTL_MOST / 3_600_000}h]`
@@ -195,12 +194,19 @@ async function renew(call: ConsulCall, id: string, registry: Registry): Promise<
 // ---- What is said, and how ----
 
 /** Why the store did not answer, and what to do about it. */
-function sentenceOf({ why, largest }: Unavailable, record: RingRecord | undefined): string {
+function sentenceOf({ why, largest }: Unavailable, record: RingRecord | undefined): MessageText {
   if (why === 'full')
-    return `The store has room for 256 KiB, and this change is too much. Renewals and the leader go on. The largest key is ${largest}: for a history set max_timelines_history.`
+    return (
+      'The write would exceed the 256 KiB limit of the Consul-compatible store. Session ' +
+      `renewals and leader changes still work. The largest key is ${largest}; if it is ` +
+      'a failover history, set max_timelines_history in Patroni.'
+    )
   if (why === 'majority')
-    return 'Too few voters of the store answer. `murmur doctor` names those that are missing.'
+    return msg`No quorum of lock voters. Run ${command('doctor')} to see which are unavailable.`
   if (record === undefined)
-    return 'This agent belongs to no ring yet, and only a ring has a store. `murmur doctor` says what it waits for.'
-  return `The ring works at feature level ${record.features}, and the store needs ${FEATURE_LEVELS.valueRegisters}. Once all agents run this release, say \`murmur config upgrade\`.`
+    return msg`The Consul-compatible store is unavailable until this agent joins a ring. Run
+      ${command('doctor')} to see what it is waiting for.`
+  return msg`The Consul-compatible store needs feature level ${FEATURE_LEVELS.valueRegisters};
+    the cluster is at level ${record.features}. Upgrade every agent, then run
+    ${command('config upgrade')}.`
 }

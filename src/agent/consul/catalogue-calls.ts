@@ -51,7 +51,7 @@ export async function catalogueAnswer(
     if (dc !== '' && !known.self.dcs.includes(dc))
       throw new ConsulRefusal(
         500,
-        `No path to datacenter ${dc}: there is ${known.self.dcs.join(', ')}`,
+        `No path to datacenter ${dc}. Known datacenters: ${known.self.dcs.join(', ')}`,
       )
     await change(call, known)
     const said = answer(chosen(call, known.all), rest.join('/'), known)
@@ -79,8 +79,7 @@ function toldBy(deed: string, { query }: ConsulCall): readonly [Word, string] {
 /** As Consul's own library says how a service is. */
 function updated({ body }: ConsulCall): readonly [Word, string] {
   const read = v.safeParse(update, lowered(body))
-  if (!read.success)
-    throw new ConsulRefusal(400, `The check is not valid: ${v.summarize(read.issues)}`)
+  if (!read.success) throw new ConsulRefusal(400, `Invalid check: ${v.summarize(read.issues)}`)
   const { status, output } = read.output
   return [status === 'critical' ? 'failing' : 'up', output]
 }
@@ -215,15 +214,19 @@ const registered = v.looseObject({
 function checkFor(given: v.InferOutput<typeof check>, port: number): Partial<ServiceSetting> {
   const { http, tcp, ttl, interval, deregistercriticalserviceafter: after } = given
   const unmade = UNMADE.find((kind) => [given[kind] ?? []].flat().some(Boolean))
-  if (unmade !== undefined) throw unsupported(`a check with ${unmade}`)
-  if (tcp && !tcp.endsWith(`:${port}`)) throw unsupported('a check with tcp at another port')
+  if (unmade !== undefined) throw unsupported(`a check of type ${unmade}`)
+  if (tcp && !tcp.endsWith(`:${port}`))
+    throw unsupported("a tcp check on a port other than the service's")
   const secondsIn = (text: string): number => Math.max(1, spanOf(text) / 1000)
   // As in Consul, not before a minute.
   const forget = after ? { forget: Math.max(60, secondsIn(after)) } : {}
   if (ttl) return { heartbeat: secondsIn(ttl), ...forget }
   if (!http) return forget
   if (!/^https?:/.test(http) || !URL.canParse(http))
-    throw new ConsulRefusal(400, `The check is not valid: ${JSON.stringify(http)} is no URL`)
+    throw new ConsulRefusal(
+      400,
+      `Invalid check: ${JSON.stringify(http)} is not an HTTP or HTTPS URL`,
+    )
   const url = new URL(http)
   const [scheme, usual] = url.protocol === 'https:' ? ['https', 443] : ['http', 80]
   const page = `:${url.port || usual}${url.pathname}${url.search}`
@@ -232,13 +235,12 @@ function checkFor(given: v.InferOutput<typeof check>, port: number): Partial<Ser
 
 function register({ body }: ConsulCall, own: ServiceSources['own']): void {
   const read = v.safeParse(registered, lowered(body))
-  if (!read.success)
-    throw new ConsulRefusal(400, `The service is not valid: ${v.summarize(read.issues)}`)
+  if (!read.success) throw new ConsulRefusal(400, `Invalid service: ${v.summarize(read.issues)}`)
   const { name, id, address, port, tags, meta, check: one, checks } = read.output
   const all = [...(one ? [one] : []), ...(checks ?? [])]
   for (const kind of ['http', 'ttl'] as const)
     if (all.filter((each) => each[kind]).length > 1)
-      throw unsupported(`several checks with ${kind}`)
+      throw unsupported(`more than one ${kind} check per service`)
   const { forget, ...wish } = all.reduce<ServiceSetting>(
     (made, each) => ({ ...made, ...checkFor(each, port) }),
     {
@@ -248,7 +250,7 @@ function register({ body }: ConsulCall, own: ServiceSources['own']): void {
   )
   const service = v.safeParse(wishes.service, wish)
   if (!service.success)
-    throw new ConsulRefusal(400, `The service ${name} is not valid: ${v.summarize(service.issues)}`)
+    throw new ConsulRefusal(400, `Invalid service ${name}: ${v.summarize(service.issues)}`)
   try {
     own.add(id || name, { ...service.output, forget })
   } catch (error) {

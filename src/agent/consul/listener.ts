@@ -109,7 +109,7 @@ export async function openConsul(
       hasWarned = true
       agent.log.say(
         'warn',
-        `Nobody is told of the services of ${grant?.name}: its token needs the role operate too.`,
+        `Ignoring service registrations from ${grant?.name}: its API token lacks the role operate.`,
       )
     }
     const gone = new AbortController()
@@ -133,7 +133,7 @@ export async function openConsul(
   const port = await listenOn(server, host, place.port, SETTING)
   const address = joinAddress(host, port)
   const post = {
-    address: `Consul's part at ${address}`,
+    address: `HTTP ${address} (Consul API)`,
     stands: () => isBoundTo(port, server),
     open: () => listenOn(closePort(server), host, port, SETTING),
   }
@@ -178,7 +178,7 @@ function registryOver(agent: ConsulSources, address: Address, asksForTokens: boo
     self: journal.speaker.hostId,
     random: () => chance.between(0, 1),
     onEnded: (name) =>
-      log.say('warn', `The session of ${name} was silent for its time, and is over.`),
+      log.say('warn', `The Consul session of ${name} expired: it was not renewed within its TTL.`),
     onChange: (document, size) => agent.filled(fullFinding(document, size, address, asksForTokens)),
     onPrimary: ({ namespace = '', database, primary, since }, before) =>
       agent.succeeded({

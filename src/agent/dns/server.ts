@@ -73,12 +73,12 @@ export async function openDns(
     address,
     posts: [
       {
-        address: `DNS over UDP at ${address}`,
+        address: `UDP ${address} (DNS)`,
         stands: () => isBoundTo(port, datagrams),
         open: async () => (datagrams = hear(await bindUdp(host, port))),
       },
       {
-        address: `DNS over TCP at ${address}`,
+        address: `TCP ${address} (DNS)`,
         stands: () => isBoundTo(port, tcp),
         open: () => listenOn(tcp.close(), host, port, SETTING),
       },

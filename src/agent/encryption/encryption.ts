@@ -247,7 +247,7 @@ export class Encryption {
     this.shield.use(keyring, this.modeOf(keyring))
     this.exchange?.lookSoon()
     if (this.said === before) return
-    this.say('info', `The keyring has changed: encryption ${this.said}.`)
+    this.say('info', `Reloaded the keyring: encryption ${this.said}.`)
     // What was refused by the former keys says nothing of these.
     this.misfits.clear()
     this.judge()
@@ -285,7 +285,11 @@ export class Encryption {
     for (const { from, why, times } of refused) {
       // An agent at the former address of a dead member knocks there, and hears itself.
       const level = why === 'reflected' ? 'debug' : 'warn'
-      this.say(level, `Messages refused from ${from}: ${times}, the last one ${REFUSALS[why]}.`)
+      this.say(
+        level,
+        `Rejected ${times} ${times === 1 ? 'message' : 'messages'} ` +
+          `from ${from}. Latest reason: ${REFUSALS[why]}.`,
+      )
     }
     if (this.around === undefined) this.early = refused
     else this.find(refused, this.around)

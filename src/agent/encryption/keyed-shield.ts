@@ -195,7 +195,7 @@ function keysOf({ keys }: Keyring, cluster: string, former: readonly ClusterKey[
   const [first, ...others] = keys.map(
     (key) => former.find((one) => one.is(key)) ?? new ClusterKey(key, cluster),
   )
-  if (first === undefined) throw new RangeError('a keyring without keys')
+  if (first === undefined) throw new RangeError('the keyring contains no keys')
   return [first, ...others]
 }
 

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { command, msg, setting } from '../../base/message.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
@@ -28,14 +29,15 @@ export async function openKeyring(path: string): Promise<Keyring> {
   } catch (error) {
     throw new OperatorError(
       'keyring.damaged',
-      `The keyring ${path} is not valid: ${errorText(error)}.`,
-      'Correct it, and try it with murmur key check FILE.',
+      `Invalid keyring ${path}: ${errorText(error)}.`,
+      msg`Fix the file, and verify it with ${command('key check FILE')}.`,
     )
   }
 }
 
 const HEAD =
-  '# The first key encrypts, all keys decrypt. Whoever can read this file can be a full member of the cluster.\n'
+  '# The first key encrypts; all keys decrypt. Anyone who ' +
+  'can read this file can join the cluster.\n'
 
 /** Replaces the whole file. @throws {OperatorError} keyring.unwritable */
 export async function writeKeyring(path: string, { keys, mode }: Keyring): Promise<void> {
@@ -50,8 +52,9 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
     await rm(fresh, { force: true }).catch(() => undefined)
     throw new OperatorError(
       'keyring.unwritable',
-      `The keyring ${path} cannot be written (${errorText(error)}).`,
-      'Make it a file that the user of the agent may write, or leave --keyring out.',
+      `Cannot write the keyring ${path}: ${errorText(error)}.`,
+      msg`Let the agent's user write to the file and its directory, or remove
+        ${setting('keyring')}.`,
       error,
     )
   }
@@ -66,8 +69,8 @@ async function contentOf(path: string): Promise<Buffer> {
     if (found.isDirectory())
       throw new OperatorError(
         'keyring.unreadable',
-        `The keyring ${path} is a folder.`,
-        'Name a file.',
+        `The keyring ${path} is a directory.`,
+        'Specify the path of a keyring file.',
       )
     const { mode, uid } = found
     const others = uid === 0 && process.getuid?.() !== 0 ? OTHERS_THAN_GROUP : OTHERS
@@ -75,8 +78,8 @@ async function contentOf(path: string): Promise<Buffer> {
     if (process.platform !== 'win32' && (mode & others) !== 0)
       throw new OperatorError(
         'keyring.open',
-        `The keyring ${path} is open to others (mode ${(mode & 0o777).toString(8)}).`,
-        `Close it with chmod 600 ${shellWord(path)}, and change the keys if somebody may have read them.`,
+        `The keyring ${path} is accessible to other users (mode ${(mode & 0o777).toString(8)}).`,
+        `Run \`chmod 600 ${shellWord(path)}\`. Rotate the keys if someone else may have read them.`,
       )
     const { buffer, bytesRead } = await file.read(Buffer.alloc(LARGEST), 0, LARGEST, 0)
     return buffer.subarray(0, bytesRead)
@@ -88,17 +91,18 @@ async function contentOf(path: string): Promise<Buffer> {
 }
 
 function unreadable(path: string, error: unknown): OperatorError {
-  const make = `\`murmur key new ${shellWord(path)}\``
+  const make = command('key new', path)
   return errorCodes(error).includes('ENOENT')
     ? new OperatorError(
         'keyring.missing',
-        `There is no keyring ${path}.`,
-        `If the cluster runs already, copy the keyring file of another host there. For a new one ${make} makes it: give the same file to all hosts.`,
+        `The keyring ${path} does not exist.`,
+        msg`For an existing cluster, copy the keyring from another host. For a new cluster,
+          create it with ${make} and copy it to every host.`,
       )
     : new OperatorError(
         'keyring.unreadable',
-        `The keyring ${path} cannot be read: ${errorText(error)}.`,
-        'See to its owner, who must be the user of the agent, and its mode, which is 0600.',
+        `Cannot read the keyring ${path}: ${errorText(error)}.`,
+        "Check that the agent's user owns the file and that its mode is 0600.",
         error,
       )
 }

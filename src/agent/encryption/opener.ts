@@ -15,14 +15,14 @@ import {
 
 /** Why a sealed datagram is dropped, for counters and docs. */
 export const FAULTS = {
-  truncated: 'too short to be encrypted',
+  truncated: 'too short to be an encrypted message',
   unknownKey: 'encrypted with a key that is not in the keyring',
-  foreign: 'with another key or another cluster name, or forged',
+  foreign: 'wrong key or cluster name, or forged',
   reflected: 'sent by this agent itself',
-  replayed: 'that arrived before',
-  outdated: 'older than the last 1,024 of their sender',
-  crowded: 'of too many new sessions in one second',
-  damaged: 'changed on their way, or forged',
+  replayed: 'duplicate of an earlier message',
+  outdated: 'older than the replay window of 1,024 messages',
+  crowded: 'too many new sessions per second',
+  damaged: 'corrupted in transit, or forged',
 } as const
 export type DatagramFault = keyof typeof FAULTS
 

@@ -12,12 +12,12 @@ export type RefusedTraffic = DatagramFault | 'plain' | `tunnel.${TunnelFault | '
 
 /** Each reason as the log states it. */
 export const REFUSALS: Readonly<Record<RefusedTraffic, string>> = {
-  plain: 'not encrypted, though encryption is required',
+  plain: 'not encrypted, but encryption is required',
   ...FAULTS,
-  'tunnel.plain': 'without encryption, though it is required',
-  'tunnel.unknownKey': 'with a key that is not in the keyring',
-  'tunnel.foreign': 'with another key of the same id, or another cluster name',
-  'tunnel.denied': 'that others refused because of the key of this agent',
+  'tunnel.plain': 'connection not encrypted, but encryption is required',
+  'tunnel.unknownKey': 'connection encrypted with a key that is not in the keyring',
+  'tunnel.foreign': 'connection with a different key of the same ID, or another cluster name',
+  'tunnel.denied': "the peer rejected this agent's key",
 }
 
 /** The metric that counts each reason. */

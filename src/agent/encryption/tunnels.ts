@@ -43,7 +43,8 @@ export function tunnelTo(to: HostAndPort, { id, tunnel }: ClusterKey): TLSSocket
     secureContext,
     pskCallback: () => ({ psk: tunnel, identity: String(id) }),
     // Only asked where a certificate came, which is no proof here.
-    checkServerIdentity: () => new Error('the other side has shown a certificate and no key'),
+    checkServerIdentity: () =>
+      new Error('the peer presented a certificate instead of a pre-shared key'),
   })
   return socket.setNoDelay(true)
 }

@@ -130,7 +130,7 @@ export const events = {
       epoch,
       features,
       understood,
-      reason: 'this murmur is too old for the ring: run a newer one here',
+      reason: 'this agent does not support the feature level of the ring; upgrade it',
     }),
   },
   'ring.served': { level: 'debug', details: ({ epoch }) => ({ epoch }) },

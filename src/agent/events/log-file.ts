@@ -14,6 +14,7 @@ import {
   statSync,
   writeSync,
 } from 'node:fs'
+import { msg, setting } from '../../base/message.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
@@ -120,10 +121,12 @@ function openFile(path: string): number | undefined {
     if (found?.isFIFO() === true) return undefined
     throw new OperatorError(
       'log.unwritable',
-      `The log ${path} cannot be written: ${errorText(error)}.`,
+      `Cannot write the log file ${path}: ${errorText(error)}.`,
       found?.isSocket() === true
-        ? 'It is a socket: give another FILE with --log-file, or none for the log to go to standard output and standard error.'
-        : 'Create its folder, and let the user of the agent write there; or give another FILE with --log-file.',
+        ? msg`That path is a socket. Set ${setting('logFile')} to a regular file, or remove it
+          to log to standard output and standard error.`
+        : msg`Create the directory and make it writable by the agent's user, or change
+          ${setting('logFile')}.`,
       error,
     )
   }

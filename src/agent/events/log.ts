@@ -133,7 +133,9 @@ export function logOf(given: Log | WinstonLogger | PinoLogger): Log {
   if (isLog(given)) return given
   if (isWinston(given)) return logToWinston(given)
   if (isPino(given)) return logToPino(given)
-  throw new TypeError('Give a logger of winston or pino as `log`, or what `openLog` returns.')
+  throw new TypeError(
+    'The option `log` must be a winston logger, a pino logger, or the result of `openLog`.',
+  )
 }
 
 /** A logger may print messages as they are, and names in them come from other nodes: these are shown. */

@@ -117,5 +117,5 @@ function textOf(entry: Entry): string {
 }
 
 function missing(lines: number): string {
-  return `${lines} lines are missing here: nobody took them, or there was no room for them.`
+  return `${lines} log lines were dropped because the output was blocked or could not be written.`
 }

@@ -4,6 +4,7 @@
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import { Reader, Writer } from '../../base/bytes.js'
+import { msg, setting } from '../../base/message.js'
 import { sha256 } from '../system/entropy.js'
 import { KEY_BYTES, keyOf, type Key } from './keyring.js'
 
@@ -68,12 +69,17 @@ export function inviting(code: string, flags: readonly string[] = []): string[] 
   const { cluster = '', seeds: [seed = ''] = [] } = readJoinCode(code) ?? {}
   const isNear = isLoopback(splitAddress(seed)?.host ?? '')
   return [
-    `On every further host of the cluster ${cluster}:`,
+    `To add a host to the cluster ${cluster}, run this on it:`,
     '',
     `  murmur agent --join ${[code, ...flags].join(' ')}`,
     '',
-    'Whoever has this line is a full member: guard it like a password.',
-    ...(isNear ? [`Only this host reaches ${seed}: for others, start its agent with --bind.`] : []),
+    'Keep the join token secret: anyone who has it can join the cluster.',
+    ...(isNear
+      ? [
+          msg`Other hosts cannot reach ${seed}. To let them join, restart that agent
+      with ${setting('bind')}.`.text,
+        ]
+      : []),
   ]
 }
 

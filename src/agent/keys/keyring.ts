@@ -42,8 +42,9 @@ export function readKeyring(text: string): Keyring {
     const wrong = (what: string): TypeError => new TypeError(`line ${i + 1} ${what}`)
     if (words[0] === 'encryption') {
       const [, word, ...more] = words
-      if (!isMode(word) || more.length > 0) throw wrong(`is not encryption ${MODES.join('|')}`)
-      if (mode !== undefined) throw wrong('sets the encryption a second time')
+      if (!isMode(word) || more.length > 0)
+        throw wrong(`must have the form: encryption ${MODES.join('|')}`)
+      if (mode !== undefined) throw wrong('sets the encryption mode a second time')
       mode = word
     } else {
       const key = keyIn(words, keys)
@@ -52,7 +53,7 @@ export function readKeyring(text: string): Keyring {
     }
   }
   const [first, ...others] = keys
-  if (first === undefined) throw new TypeError('it holds no key')
+  if (first === undefined) throw new TypeError('the file contains no keys')
   return { keys: [first, ...others], mode }
 }
 
@@ -61,10 +62,12 @@ export function readKeyring(text: string): Keyring {
  * lacks this id, and does not have another key under it.
  */
 export function newKey(taken: readonly number[]): Key {
-  if (taken.length >= MOST_KEYS) throw new TypeError(`it holds ${taken.length} keys already`)
+  if (taken.length >= MOST_KEYS) throw new TypeError(`the keyring is full (${taken.length} keys)`)
   const next = Math.max(0, ...taken) + 1
   if (next > LAST_KEY_ID)
-    throw new TypeError(`${LAST_KEY_ID} is the last id; give the new key a free one by hand`)
+    throw new TypeError(
+      `the highest key ID, ${LAST_KEY_ID}, is in use; add the new key manually with an unused ID`,
+    )
   return keyOf(next, randomBytes(KEY_BYTES))
 }
 
@@ -98,10 +101,10 @@ function keyIn(
 ): Key | string {
   const number = /^\d{1,3}$/.test(id) ? Number(id) : 0
   if (number < 1 || number > LAST_KEY_ID || !/^[0-9a-f]{64}$/i.test(key) || more.length > 0)
-    return `is not ID KEY, a number from 1 to ${LAST_KEY_ID} and 64 hexadecimal digits`
+    return `must have the form ID KEY: a number from 1 to ${LAST_KEY_ID}, then 64 hexadecimal digits`
   const read = keyOf(number, Buffer.from(key, 'hex'))
   const same = others.find(({ id: other, bytes }) => other === number || bytes.equals(read.bytes))
   if (same !== undefined)
-    return same.id === number ? `has the id ${number} of another key` : `repeats the key ${same.id}`
-  return others.length < MOST_KEYS ? read : `is one key more than ${MOST_KEYS}`
+    return same.id === number ? `reuses the key ID ${number}` : `duplicates key ${same.id}`
+  return others.length < MOST_KEYS ? read : `exceeds the limit of ${MOST_KEYS} keys`
 }

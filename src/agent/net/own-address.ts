@@ -9,6 +9,7 @@ import { isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
+import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { within } from '../system/deferred.js'
 import { canonical, versionOf, type HostAndPort } from './endpoints.js'
@@ -39,7 +40,7 @@ interface Surroundings {
   /** The own address from which a host is reached. */
   readonly sourceOf?: typeof sourceOf
   /** Is told which address was taken where several fit and no seed decides. */
-  readonly say: (text: string) => void
+  readonly say: (text: MessageText) => void
 }
 
 /** Longest wait for the name service, for each seed: an agent must start without it too. */
@@ -52,7 +53,7 @@ export async function advertised(
   { advertise, seeds }: Pick<Configuration, 'advertise' | 'seeds'>,
   bound: Pick<Bound, 'host' | 'port' | 'version'>,
   resolver: Pick<Resolver, 'addresses'>,
-  say: (text: string) => void,
+  say: (text: MessageText) => void,
 ): Promise<Address> {
   const [host, given] = hostAndPort(advertise)
   const port = given === 0 ? bound.port : given
@@ -98,8 +99,9 @@ export async function ownAddress(
   const host = best?.address ?? (bound.version === 4 ? '127.0.0.1' : '::1')
   if (fits.length > 1)
     say(
-      `This host has ${fits.length} addresses (${fits.map(({ address }) => address).join(', ')}), ` +
-        `and others are told to reach this agent at ${host}: give --advertise HOST:PORT to choose.`,
+      msg`This host has ${fits.length} addresses
+        (${fits.map(({ address }) => address).join(', ')}). Advertising ${host}; to choose
+        another, set ${setting('advertise', 'HOST:PORT')}.`,
     )
   return canonical(host, bound.port)
 }

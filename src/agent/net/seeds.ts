@@ -148,7 +148,7 @@ export class SeedLookup {
       }
     } catch (error) {
       const { addresses = [], isSelf = false } = this.states.get(seed) ?? {}
-      return { seed, addresses, isSelf, problem: `it cannot be resolved (${errorText(error)})` }
+      return { seed, addresses, isSelf, problem: `DNS lookup failed (${errorText(error)})` }
     }
   }
 

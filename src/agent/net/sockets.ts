@@ -4,6 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer, type ListenOptions, type Server } from 'node:net'
 import { joinAddress } from '../../base/address.js'
+import { msg, setting } from '../../base/message.js'
 import { lookupNumeric, versionOf } from './endpoints.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
@@ -20,11 +21,11 @@ export interface Bound {
 const TRIES = 16
 
 /** @throws {OperatorError} when the address cannot be bound; then nothing is left open */
-export async function bindSockets(host: string, port: number, setting = 'bind'): Promise<Bound> {
-  const numeric = await numericHost(host, setting)
+export async function bindSockets(host: string, port: number, settingKey = 'bind'): Promise<Bound> {
+  const numeric = await numericHost(host, settingKey)
   for (let left = TRIES; ; left--) {
     const tcp = createServer({ noDelay: true })
-    const chosen = await listenOn(tcp, numeric, port, setting, true)
+    const chosen = await listenOn(tcp, numeric, port, settingKey, true)
     try {
       const udp = await bindUdp(numeric, chosen)
       return { udp, tcp, host: numeric, port: chosen, version: versionOf(numeric) }
@@ -32,7 +33,7 @@ export async function bindSockets(host: string, port: number, setting = 'bind'):
       await new Promise((resolve) => tcp.close(resolve))
       // A free TCP port whose UDP twin is taken: only where any port would do is another one tried.
       const another = port === 0 && left > 1 && errorCodes(error).includes('EADDRINUSE')
-      if (!another) throw bindFailure(error, 'UDP', joinAddress(host, chosen), setting)
+      if (!another) throw bindFailure(error, 'UDP', joinAddress(host, chosen), settingKey)
     }
   }
 }
@@ -48,11 +49,11 @@ export async function listenOn(
   server: Server,
   host: string,
   port: number,
-  setting: string,
+  settingKey: string,
   exclusive = port === 0,
 ): Promise<number> {
   await listening(server, { host, port, exclusive }).catch((error: unknown) => {
-    throw bindFailure(error, 'TCP', joinAddress(host, port), setting)
+    throw bindFailure(error, 'TCP', joinAddress(host, port), settingKey)
   })
   const address = server.address()
   return typeof address === 'object' && address !== null ? address.port : 0
@@ -71,7 +72,7 @@ export async function listening(server: Server, place: ListenOptions): Promise<v
  * @param version of the sockets that are to be reached there: for 4 an address of IPv4 is taken where the host has one
  * @throws {OperatorError} when it has no address
  */
-export async function numericHost(host: string, setting: string, version = 6): Promise<string> {
+export async function numericHost(host: string, settingKey: string, version = 6): Promise<string> {
   try {
     // Where the hosts file has ::1 first, `localhost` still is where people and defaults look.
     const wantsFour = version === 4 || host.toLowerCase() === 'localhost'
@@ -80,8 +81,8 @@ export async function numericHost(host: string, setting: string, version = 6): P
   } catch (error) {
     throw new OperatorError(
       'host.unknown',
-      `--${setting}: the host ${host} has no address (${errorText(error)}).`,
-      `Give --${setting} an address of this machine.`,
+      msg`${setting(settingKey)}: cannot resolve the host ${host} (${errorText(error)}).`,
+      msg`Set ${setting(settingKey)} to an address of this host.`,
       error,
     )
   }
@@ -105,30 +106,32 @@ function bindFailure(
   error: unknown,
   kind: string,
   address: string,
-  setting: string,
+  settingKey: string,
 ): OperatorError {
   const [code] = errorCodes(error)
-  const flag = `--${setting}`
+  const flag = setting(settingKey)
   if (code === 'EADDRINUSE') {
     return new OperatorError(
       'port.taken',
-      `${kind} ${address} (${flag}) is taken: another program listens there, perhaps another agent.`,
-      `Stop that program, or give another port with ${flag} HOST:PORT.`,
+      msg`Cannot listen on ${kind} ${address} (${flag}): the port is in use, possibly by another
+        agent.`,
+      msg`Stop that process, or choose another port with ${setting(settingKey, 'HOST:PORT')}.`,
       error,
     )
   }
   if (code === 'EADDRNOTAVAIL') {
     return new OperatorError(
       'address.absent',
-      `${address} (${flag}) is no address of this machine.`,
-      `Give ${flag} an address of this machine, or 0.0.0.0 with --advertise.`,
+      msg`Cannot listen on ${address} (${flag}): this host does not have that address.`,
+      msg`Set ${flag} to an address of this host, or to 0.0.0.0 together with
+        ${setting('advertise')}.`,
       error,
     )
   }
   return new OperatorError(
     'address.refused',
-    `${kind} ${address} (${flag}) cannot be bound: ${errorText(error)}.`,
-    `Give another address with ${flag} HOST:PORT.`,
+    msg`Cannot listen on ${kind} ${address} (${flag}): ${errorText(error)}.`,
+    msg`Choose another address with ${setting(settingKey, 'HOST:PORT')}.`,
     error,
   )
 }

@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import { chmod, lstat, rm, stat } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
+import { msg, setting } from '../../base/message.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { OperatorError } from '../failure.js'
 import type { ListeningAddress } from './listening-address.js'
@@ -14,7 +15,11 @@ import { listening } from './sockets.js'
 const MODE = 0o660
 
 /** @throws {OperatorError} where it cannot listen there, naming the setting */
-export async function listenAtPath(server: Server, path: string, setting: string): Promise<void> {
+export async function listenAtPath(
+  server: Server,
+  path: string,
+  settingKey: string,
+): Promise<void> {
   try {
     await listening(server, { path }).catch(async (error: unknown) => {
       if (!errorCodes(error).includes('EADDRINUSE') || !(await isLeftBehind(path))) throw error
@@ -23,12 +28,12 @@ export async function listenAtPath(server: Server, path: string, setting: string
     })
     await chmod(path, MODE)
   } catch (error) {
-    throw failure(error, path, setting)
+    throw failure(error, path, settingKey)
   }
 }
 
 /** A server at a path, for `Upkeep`: it stands as long as the file there is the one that it made. */
-export function unixPost(server: Server, path: string, setting: string): ListeningAddress {
+export function unixPost(server: Server, path: string, settingKey: string): ListeningAddress {
   const fileNow = (): Promise<number> =>
     stat(path).then(
       ({ ino }) => ino,
@@ -40,8 +45,8 @@ export function unixPost(server: Server, path: string, setting: string): Listeni
     stands: async () => server.listening && (await own) === (await fileNow()),
     open: async () => {
       // Closing the server deletes the file at its path, which may be another server's by now.
-      if ((await fileNow()) !== 0 && !(await isLeftBehind(path))) throw taken(path, setting)
-      await listenAtPath(server.close(), path, setting)
+      if ((await fileNow()) !== 0 && !(await isLeftBehind(path))) throw taken(path, settingKey)
+      await listenAtPath(server.close(), path, settingKey)
       own = fileNow()
     },
   }
@@ -61,21 +66,23 @@ async function isLeftBehind(path: string): Promise<boolean> {
   }
 }
 
-function failure(error: unknown, path: string, setting: string): OperatorError {
-  if (errorCodes(error).includes('EADDRINUSE')) return taken(path, setting, error)
+function failure(error: unknown, path: string, settingKey: string): OperatorError {
+  if (errorCodes(error).includes('EADDRINUSE')) return taken(path, settingKey, error)
   return new OperatorError(
     'socket.refused',
-    `No socket can be made at ${path} (${errorText(error)}).`,
-    `Its folder must be there, and this user may write in it; or give another --${setting}.`,
+    `Cannot create the Unix socket ${path}: ${errorText(error)}.`,
+    msg`Check that the directory exists and that the agent's user can write to it, or change
+      ${setting(settingKey)}.`,
     error,
   )
 }
 
-function taken(path: string, setting: string, error?: unknown): OperatorError {
+function taken(path: string, settingKey: string, error?: unknown): OperatorError {
   return new OperatorError(
     'socket.taken',
-    `The socket ${path} is taken: a program listens there, or it is another file.`,
-    `Stop that program, or give another path with --${setting} unix:PATH.`,
+    `Cannot create the Unix socket ${path}: another process ` +
+      'listens on it, or a file with that name exists.',
+    msg`Stop that process, or choose another path with ${setting(settingKey, 'unix:PATH')}.`,
     error,
   )
 }

@@ -4,6 +4,7 @@
  * as of other daemons; only where its terminal is gone does it stop.
  */
 import winston from 'winston'
+import { command, msg } from '../../base/message.js'
 import { runAgent } from '../agent.js'
 import type { StopHow } from '../api/sources.js'
 import type { Configuration, Loaded } from '../configuration/configuration.js'
@@ -11,7 +12,7 @@ import { exitCodeOf } from './exit-codes.js'
 import { OperatorError } from '../failure.js'
 import { lookAtFiles } from '../system/file-watch.js'
 import { loadProgram, runProgram } from './program.js'
-import type { Log } from '../events/log.js'
+import { logMessage, type Log } from '../events/log.js'
 import { openLog } from '../events/own-log.js'
 import { speakerOf } from '../disk/witness.js'
 import type { Agent } from '../running.js'
@@ -30,7 +31,8 @@ type Signal = keyof typeof SIGNALS
 
 /** What is said at SIGHUP. */
 const AGAIN =
-  'SIGHUP: keyring, tokens and certificate are read again; other settings need a restart.'
+  'SIGHUP: reloading the keyring, the API tokens and the TLS ' +
+  'certificate. Other settings need a restart.'
 
 /**
  * Sent when a file reaches the limit on its size (`ulimit -f`). It would end the process; with a handler the
@@ -117,7 +119,11 @@ async function invite(
 ): Promise<void> {
   await agent.ready.catch(() => undefined)
   if (!isTerminal(stdout) || logFormat !== 'text') {
-    log.say('info', 'On this host `murmur cluster code` shows how further hosts join.')
+    logMessage(
+      log,
+      'info',
+      msg`To add more hosts, run ${command('cluster join-token')} on this host.`,
+    )
     return
   }
   const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--own-data'] : [])]

@@ -14,7 +14,7 @@ export async function closeOpened(
     try {
       await step()
     } catch (error) {
-      warn(`What this start had opened was not closed in order: ${errorText(error)}`)
+      warn(`Cleanup after the failed start also failed: ${errorText(error)}`)
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The few events after which an agent must not go on, each as the error that its operator reads.
  */
+import { command, msg } from '../../base/message.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import { startAnew, type Former } from '../configuration/come-back.js'
@@ -17,14 +18,16 @@ export function fatal(
     case 'identity.conflict':
       return new OperatorError(
         'identity.conflict',
-        `Another agent, at ${event.address} since ${timeOf(event.generation * 1000)}, uses the identity of this one: ` +
-          `one of the two data directories is a copy. This one, ${configuration.dataDir}, was written until now.`,
+        'Another agent has the same host ID as this one, so one data directory ' +
+          `is a copy of the other. That agent has been running at ${event.address} ` +
+          `since ${timeOf(event.generation * 1000)}. This agent's directory, ` +
+          `${configuration.dataDir}, was in use until now.`,
         COMPARE,
       )
     case 'self.banned':
       return new OperatorError(
         'self.banned',
-        `This node was ${event.as}, and can never be a member of this cluster again.`,
+        'This node ' + `was ${event.as} ` + 'and cannot rejoin with the same host ID.',
         startAnew(configuration, former.others && { others: former.others }),
       )
   }
@@ -34,21 +37,22 @@ export function fatal(
 export function inUse(dataDir: string, seen: number, there: Identity): OperatorError {
   return new OperatorError(
     'identity.in-use',
-    `The node of the data directory ${dataDir} runs at ${there.address} since ${timeOf(there.generation * 1000)}: ` +
-      `one of the two directories is a copy. This one was last written at ${timeOf(seen)}.`,
+    'Another agent has the same host ID as this one, so one data directory ' +
+      `is a copy of the other. That agent has been running at ${there.address} ` +
+      `since ${timeOf(there.generation * 1000)}. This agent's directory, ` +
+      `${dataDir}, was last written at ${timeOf(seen)}.`,
     COMPARE,
   )
 }
 
 /** The agent that ends may have the directory with the newest rows. */
-const COMPARE =
-  'Let one of the two agents run, the one whose directory was written last, and disable the service of the other. ' +
-  'Delete neither directory before `murmur doctor` finds nothing.'
+const COMPARE = msg`Keep the agent whose directory was written most recently, and disable the other one's
+    service. Do not delete either directory until ${command('doctor')} reports no problems.`
 
 /** @param time epoch milliseconds, perhaps of somebody who tells nonsense */
 function timeOf(time: number): string {
   const date = new Date(time)
-  return Number.isNaN(date.getTime()) ? 'a time unknown' : date.toISOString().replace(/\.\d+/, '')
+  return Number.isNaN(date.getTime()) ? 'an unknown time' : date.toISOString().replace(/\.\d+/, '')
 }
 
 export function storeFailure(dataDir: string, key: string, cause: unknown): OperatorError {

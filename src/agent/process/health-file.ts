@@ -26,7 +26,7 @@ export async function keepHealthFile(
     const { reasons } = sources.readiness()
     const text = reasons.map(({ message }) => `${message}\n`).join('')
     const failure = await put(path, text === '' ? 'ready\n' : text)
-    if (failure !== undefined && isKept) warn(`The health file ${path} is not fresh: ${failure}.`)
+    if (failure !== undefined && isKept) warn(`Cannot update the health file ${path}: ${failure}.`)
     isKept = failure === undefined
     await sleep(EVERY_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
   }

@@ -41,7 +41,9 @@ export interface HttpServer {
 export function checkServer(server: HttpServer): void {
   const has = (name: keyof HttpServer): boolean => typeof Reflect.get(server, name) === 'function'
   if (!has('prependListener') || !has('close') || !has('closeIdleConnections'))
-    throw new TypeError('Give as `server` what `http.createServer` or `app.listen` returns.')
+    throw new TypeError(
+      'The option `server` must be an HTTP server, as returned by `http.createServer` or `app.listen`.',
+    )
 }
 
 /**

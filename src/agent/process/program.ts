@@ -1,6 +1,7 @@
 /** A program of the user's own inside an agent that `murmur agent` runs. */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { msg, setting } from '../../base/message.js'
 import { errorText } from '../../base/thrown.js'
 import { AdvisedError } from '../advised-error.js'
 import { OperatorError } from '../failure.js'
@@ -12,14 +13,20 @@ export type AgentProgram = (agent: Agent) => unknown
 /** Loads the program at a path. @throws {OperatorError} program.missing */
 export async function loadProgram(path: string): Promise<AgentProgram> {
   const module = await load(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
-    const message = `The program ${path} cannot be loaded: ${errorText(error)}.`
-    throw new OperatorError('program.missing', message, 'See --program.', error)
+    const message = `Cannot load the application module ${path}: ${errorText(error)}.`
+    throw new OperatorError(
+      'program.missing',
+      message,
+      msg`Fix the module, or correct the path
+      in ${setting('program')}.`,
+      error,
+    )
   })
   if (isProgram(module.default)) return module.default
   throw new OperatorError(
     'program.missing',
-    `The program ${path} has no default export that could be called.`,
-    'Write `export default async (agent) => { ... }` in it.',
+    `The default export of the application module ${path} is not a function.`,
+    'Add `export default async (agent) => { ... }` to it.',
   )
 }
 
@@ -48,16 +55,16 @@ export async function runProgram(
     await Promise.race([work, agent.ended.catch(() => undefined)])
     work.catch((error: unknown) => {
       if (!isOfAgent(error))
-        sayLate(`The program failed after its agent had ended: ${errorText(error)}.`)
+        sayLate(`The application failed after the agent had stopped: ${errorText(error)}.`)
     })
   } catch (error) {
     if (seen.stopping && isOfAgent(error)) return
     await agent.stop('drain')
-    const message = `The program inside the agent failed: ${errorText(error)}.`
+    const message = `The application running in the agent failed: ${errorText(error)}.`
     throw new OperatorError(
       'program.failed',
       message,
-      'Correct the program, then start the agent again.',
+      'Fix the application, then restart the agent.',
       error,
     )
   }

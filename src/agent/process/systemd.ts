@@ -41,11 +41,7 @@ export async function tellSystemd(agent: Agent, env: Environment, say: Log['say'
       if (beats === undefined) return
       word = 'WATCHDOG=1'
     } else if (isTold && !isOver()) {
-      say(
-        'warn',
-        'The state of this agent could not be reported to systemd; it is tried again: ' +
-          `${failure}.`,
-      )
+      say('warn', `Cannot notify systemd of the agent's state, retrying: ${failure}.`)
     }
     isTold = failure === undefined
     const pause = isTold ? beats : Math.min(AGAIN_MS, beats ?? AGAIN_MS)

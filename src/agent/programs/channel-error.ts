@@ -2,15 +2,15 @@
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
 const TROUBLES = {
-  'channel.absent': [true, 'Send to one of `others`: it has those that are there now.'],
-  'channel.unsure': [true, 'Send it again if it may come twice.'],
-  'channel.failed': [false, 'Correct the function `answer` of that copy.'],
-  'channel.busy': [true, 'Send less, or wait until earlier messages are answered.'],
-  'channel.long': [false, 'Send less at a time.'],
-  'channel.name': [false, 'Give a name of 1 to 64 bytes.'],
-  'channel.twice': [false, 'Use what the first call returned, or close it first.'],
-  'channel.full': [false, 'Use fewer channels: one can carry messages of many kinds.'],
-  'channel.closed': [false, 'Call `agent.channel` of a running agent to take part again.'],
+  'channel.absent': [true, 'Send to an instance listed in `others`.'],
+  'channel.unsure': [true, 'Resend the message only if it is safe to process twice.'],
+  'channel.failed': [false, 'Fix the `answer` handler of the receiving instance.'],
+  'channel.busy': [true, 'Wait for responses to earlier messages before sending more.'],
+  'channel.long': [false, 'Split it into smaller messages.'],
+  'channel.name': [false, 'Use a name of 1 to 64 bytes.'],
+  'channel.twice': [false, 'Reuse the open channel, or close it first.'],
+  'channel.full': [false, 'Use fewer channels. One channel can carry many types of message.'],
+  'channel.closed': [false, 'Open a new channel with `agent.channel` on a running agent.'],
 } as const satisfies AdviceByCode<string>
 
 /** Stable, for programs. */

@@ -168,20 +168,23 @@ export class Channels implements Service {
   set url(given: string | undefined) {
     const isRight = given === undefined || (/^https?:/.test(given) && URL.canParse(given))
     if (!isRight || utf8Length(given ?? '') > URL_MAX)
-      throw new TypeError(`${given} is no address: give one such as http://10.0.0.5:8080.`)
+      throw new TypeError(`Invalid URL ${given}: expected one such as http://10.0.0.5:8080.`)
     this.ownUrl = given ?? ''
     const refused = this.publish()
-    if (refused !== undefined) this.host.warn(`The address of this program is not told: ${refused}`)
+    if (refused !== undefined) this.host.warn(`Cannot publish the application's URL: ${refused}`)
   }
 
   /** @throws {ChannelError} */
   channel(name: string, options: ChannelOptions = {}): ProgramChannel {
     if (typeof name !== 'string' || name === '' || utf8Length(name) > NAME_MAX)
-      throw new ChannelError('channel.name', 'The name of the channel is not valid.')
+      throw new ChannelError('channel.name', 'Invalid channel name.')
     if (this.open.has(name))
-      throw new ChannelError('channel.twice', `This program has the channel ${name} open already.`)
+      throw new ChannelError('channel.twice', `The channel ${name} is already open.`)
     if (this.open.size >= CHANNELS_MAX)
-      throw new ChannelError('channel.full', `This program has ${CHANNELS_MAX} channels open.`)
+      throw new ChannelError(
+        'channel.full',
+        `The limit of ${CHANNELS_MAX} open channels has been reached.`,
+      )
     const channel = new OpenChannel(name, options, this)
     this.open.set(name, channel)
     const refused = this.publish()
@@ -189,7 +192,7 @@ export class Channels implements Service {
       this.open.delete(name)
       throw new ChannelError(
         'channel.full',
-        `The channel ${name} cannot be told to others: ${refused}.`,
+        `Cannot announce the channel ${name} to other nodes: ${refused}.`,
       )
     }
     this.lookSoon()
@@ -221,12 +224,12 @@ export class Channels implements Service {
   /** A message as questions that can go to any number of copies. @throws {ChannelError} */
   pack(channel: string, bytes: Uint8Array): readonly Uint8Array[] {
     if (!(bytes instanceof Uint8Array))
-      throw new TypeError(`A message is bytes, not ${described(bytes)}.`)
+      throw new TypeError(`A message must be a Uint8Array, not ${described(bytes)}.`)
     const size = bytes.length
     if (size > MESSAGE_MAX)
       throw new ChannelError(
         'channel.long',
-        `A message has at most ${MESSAGE_MAX} bytes, not ${size}.`,
+        `The message has ${size} bytes; the limit is ${MESSAGE_MAX}.`,
       )
     const message = ++this.messages
     return partsOf({ channel, from: this.host.hostId, message, bytes })
@@ -235,14 +238,16 @@ export class Channels implements Service {
   /** @throws {ChannelError} */
   async send(to: HostId, parts: readonly Uint8Array[], { wait }: SendOptions): Promise<Uint8Array> {
     if (typeof to !== 'string')
-      throw new TypeError(`A message goes to the \`hostId\` of a copy, not to ${described(to)}.`)
+      throw new TypeError(
+        `The recipient must be the \`hostId\` of an instance, not ${described(to)}.`,
+      )
     if (wait !== undefined && !(wait >= 0))
-      throw new RangeError(`wait: ${wait} is no time, give milliseconds from 0 on`)
+      throw new RangeError(`wait must be a non-negative number of milliseconds, not ${wait}`)
     const name = this.host.endpoint(to)?.name ?? to
     const size = parts.reduce((sum, { length }) => sum + length, OVERHEAD)
     const before = this.unanswered.get(to) ?? 0
     if (before > 0 && before + size > UNANSWERED_MAX) {
-      const message = `${name} has not answered messages of ${before} bytes yet.`
+      const message = `${name} has not yet responded to ${before} bytes of earlier messages.`
       throw new ChannelError('channel.busy', message)
     }
     this.unanswered.set(to, before + size)
@@ -266,10 +271,10 @@ export class Channels implements Service {
     const part = method.startsWith(SEND) ? readChannelPart(body) : undefined
     if (part === undefined) throw unknownQuestion(method)
     if (method !== SEND + this.host.hostId)
-      throw new ServiceRefusal(ABSENT, 'another copy has its address now')
+      throw new ServiceRefusal(ABSENT, 'another instance now has its address')
     const channel = this.open.get(part.channel)
     if (channel === undefined)
-      throw new ServiceRefusal(ABSENT, `it has no channel ${part.channel} open`)
+      throw new ServiceRefusal(ABSENT, `the channel ${part.channel} is not open there`)
     const bytes = this.whole(part)
     return bytes === undefined ? NOTHING : channel.answer(bytes, part.from)
   }
@@ -283,7 +288,7 @@ export class Channels implements Service {
     if (at === 0 && bytes.length === size) return bytes
     const begun = at === 0 ? { message, parts: [], length: 0 } : this.unfinished.get(from)
     if (begun?.message !== message || begun.length !== at)
-      throw new Error('an earlier part of the message did not come')
+      throw new Error('an earlier chunk of the message is missing')
     begun.parts.push(bytes)
     begun.length += bytes.length
     this.unfinished.set(from, begun)
@@ -325,15 +330,27 @@ function troubleOf(name: string, error: RpcError): ChannelError {
       return new ChannelError('channel.closed', 'This agent has stopped.', error)
     case 'refused':
       return code === ABSENT || code === UNKNOWN_SERVICE
-        ? new ChannelError('channel.absent', `${name} does not take part: ${message}.`, error)
-        : new ChannelError('channel.failed', `${name} could not answer: ${message}`, error)
+        ? new ChannelError(
+            'channel.absent',
+            `Cannot deliver the message to ${name}: ${message}.`,
+            error,
+          )
+        : new ChannelError(
+            'channel.failed',
+            `${name} failed to handle the message: ${message}`,
+            error,
+          )
     case 'unreachable':
     case 'foreign':
-      return new ChannelError('channel.absent', `${name} is gone, or has no channel open.`, error)
+      return new ChannelError(
+        'channel.absent',
+        `${name} is unreachable or has no open channels.`,
+        error,
+      )
     default:
       return new ChannelError(
         'channel.unsure',
-        `${name} went silent (${message}): it may have the message.`,
+        `No response from ${name} (${message}). The message may have been delivered.`,
         error,
       )
   }
@@ -385,9 +402,9 @@ class OpenChannel implements ProgramChannel {
     }
     if (answer === undefined) return NOTHING
     if (!(answer instanceof Uint8Array))
-      throw new Error(`\`answer\` gave ${described(answer)} in place of bytes`)
+      throw new Error(`\`answer\` must return a Uint8Array, not ${described(answer)}`)
     if (answer.length > PIECE_BYTES)
-      throw new Error(`its answer has ${answer.length} bytes, more than ${PIECE_BYTES}`)
+      throw new Error(`the response has ${answer.length} bytes; the limit is ${PIECE_BYTES}`)
     return answer
   }
 
@@ -414,8 +431,7 @@ class OpenChannel implements ProgramChannel {
   }
 
   private pack(bytes: Uint8Array): readonly Uint8Array[] {
-    if (this.closed)
-      throw new ChannelError('channel.closed', `This program has closed the channel ${this.name}.`)
+    if (this.closed) throw new ChannelError('channel.closed', `The channel ${this.name} is closed.`)
     return this.all.pack(this.name, bytes)
   }
 }

@@ -53,7 +53,7 @@ export class ProgramRpc {
   ): Promise<Uint8Array> {
     // One that is down keeps its address.
     const address = this.hosts.isPresent(to) ? this.hosts.addressOf(to) : undefined
-    if (address === undefined) throw new RpcError('unreachable', `${to} is not there`)
+    if (address === undefined) throw new RpcError('unreachable', `${to} is not a live member`)
     const asked = { to, end: deferred<never>() }
     this.asked.add(asked)
     try {
@@ -72,7 +72,7 @@ export class ProgramRpc {
   /** The connection to a host that died or stands still may stay open: its question would wait for nothing. */
   private giveUp(): void {
     for (const { to, end } of this.asked)
-      if (!this.hosts.isPresent(to)) end.reject(new RpcError('broken', 'its node is down'))
+      if (!this.hosts.isPresent(to)) end.reject(new RpcError('broken', 'the node is down'))
   }
 }
 

@@ -81,7 +81,7 @@ class SocketServer {
     this.channel ??= this.agent.channel(this.name, {
       answer: (bytes, from) => {
         const message = readJsonBytes(bytes)
-        if (!isMessage(message)) throw new Error('this is no message of socket.io')
+        if (!isMessage(message)) throw new Error('not a socket.io adapter message')
         this.hosts.set(message.uid, from)
         this.adapters.get(message.nsp)?.onMessage(message)
       },

@@ -8,6 +8,7 @@ import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } fro
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { deflate, deflateSync } from 'node:zlib'
+import { msg, setting } from '../../base/message.js'
 import { OperatorError } from '../failure.js'
 import { errorText } from '../../base/thrown.js'
 import { chmodWhereOpen, PRIVATE_FILE } from '../disk/private-files.js'
@@ -70,8 +71,8 @@ export class RecordingFiles {
       if (error instanceof OperatorError) throw error
       throw new OperatorError(
         'record.failed',
-        `The recording ${given} cannot be written: ${errorText(error)}.`,
-        'Give another FILE with --record, or start without.',
+        `Cannot write the recording ${given}: ${errorText(error)}.`,
+        msg`Set ${setting('record')} to another file, or remove it.`,
         error,
       )
     }
@@ -115,8 +116,8 @@ export class RecordingFiles {
     this.waiting.push(entry)
     this.waitingBytes += size
     if (size > WAITING_MAX)
-      return this.fail(`the state of this node has more than ${WAITING_MAX / 1024 / 1024} MiB`)
-    if (this.waitingBytes > WAITING_MAX) return this.fail('the disk is too slow')
+      return this.fail(`the node's state exceeds ${WAITING_MAX / 1024 / 1024} MiB`)
+    if (this.waitingBytes > WAITING_MAX) return this.fail('the disk cannot keep up')
     this.working ??= this.work()
   }
 
@@ -266,7 +267,7 @@ async function leftBehind(path: string): Promise<boolean> {
   if (content !== 'other') return content === 'recording'
   throw new OperatorError(
     'record.taken',
-    `${path} is no recording and was left alone.`,
-    'Give another FILE with --record.',
+    `Refusing to overwrite ${path}: it is not a recording.`,
+    msg`Set ${setting('record')} to another file.`,
   )
 }

@@ -5,11 +5,12 @@
  */
 import type { Address, Channel, Effect, Ending, Machine } from '../../base/machine.js'
 import type { Millis, Ticket } from '../../base/machine.js'
+import { msg, setting } from '../../base/message.js'
 import { errorText } from '../../base/thrown.js'
 import type { Node, NodeCommand, NodeEvent } from '../../cluster/node.js'
 import { snapshotOf } from '../../cluster/node-snapshot.js'
 import { monotonic, wallTime } from '../system/clock.js'
-import type { Log } from '../events/log.js'
+import { logMessage, type Log } from '../events/log.js'
 import { release } from '../system/release.js'
 import { isSpecial, RecordingFiles } from './files.js'
 import {
@@ -159,7 +160,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
 
   private remember(step: Waiting): void {
     this.waiting.push(step)
-    if (this.waiting.length > WAITING_MAX) return this.stop('this process is too busy')
+    if (this.waiting.length > WAITING_MAX) return this.stop('the process is too busy')
     this.timer ??= this.later(REST, () => this.work(BATCH))
   }
 
@@ -181,7 +182,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     const frames: Uint8Array[] = []
     for (const { now, input, result } of batch) {
       const bytes = this.writer.write({ now, input, outcome: outcomeOf(result) })
-      if (bytes === undefined) throw new RangeError('a step is too large to be recorded')
+      if (bytes === undefined) throw new RangeError('a step is too large to record')
       this.hash.add(bytes)
       this.steps++
       frames.push(frameBytes(bytes))
@@ -242,13 +243,13 @@ export interface Opening {
 export async function openRecorder(opening: Opening): Promise<Recorder | undefined> {
   const { path, size, keep, self, log } = opening
   if (await isSpecial(path)) {
-    const next = 'Give another FILE with --record, or start without.'
-    log.say('warn', `Nothing is recorded: ${path} is no regular file. ${next}`)
+    const next = msg`Set ${setting('record')} to another file, or remove it.`
+    logMessage(log, 'warn', msg`Recording is disabled: ${path} is not a regular file. ${next}`)
     return undefined
   }
   const files = await RecordingFiles.open(path, keep, (why) => recorder.stop(why))
   const onStopped = (why: string): void => {
-    log.say('warn', `The recording ${path} has stopped: ${why}. The agent goes on without it.`)
+    log.say('warn', `Stopped recording to ${path}: ${why}. The agent keeps running.`)
   }
   const timing = { wall: wallTime, now: monotonic }
   const recorder = new Recorder({ ...self, ...timing, files, segmentBytes: size, onStopped })

@@ -4,6 +4,7 @@
  */
 import { inflateSync } from 'node:zlib'
 import { Reader } from '../../base/bytes.js'
+import { command, msg } from '../../base/message.js'
 import type { Node, NodeCommand } from '../../cluster/node.js'
 import { nodeFrom } from '../../cluster/node-snapshot.js'
 import { errorCodes } from '../../base/thrown.js'
@@ -54,7 +55,7 @@ export class Recording {
     const offset = bodyOffset(bytes, name, release)
     const segment = new SegmentReader(bytes)
     const read = segment.head(offset)
-    if (read === 'cut') throw refusal('recording.cut', `${name} ends before its first step`)
+    if (read === 'cut') throw refusal('recording.cut', `${name} is truncated before its first step`)
     if (read === 'damaged') throw damaged(name)
     const { head, packed } = read
     if (head.release !== release) throw otherVersion(name, head.release, release)
@@ -79,12 +80,12 @@ function bodyOffset(bytes: Uint8Array, name: string, release: string): number {
   if (bytes.length === 0) throw refusal('recording.empty', `${name} is empty`)
   const magic = Buffer.from(MAGIC)
   if (magic.subarray(0, bytes.length).equals(bytes))
-    throw refusal('recording.cut', `${name} ends before its first step`)
+    throw refusal('recording.cut', `${name} is truncated before its first step`)
   if (!magic.equals(bytes.subarray(0, magic.length)))
-    throw refusal('recording.foreign', `${name} is no recording of an agent`)
+    throw refusal('recording.foreign', `${name} is not an agent recording`)
   const from = new Reader(bytes.subarray(magic.length))
   const format = from.varint()
-  if (format !== FORMAT) throw otherVersion(name, `a program that writes format ${format}`, release)
+  if (format !== FORMAT) throw otherVersion(name, `a version that uses format ${format}`, release)
   return bytes.length - from.left
 }
 
@@ -95,19 +96,20 @@ function inflated(packed: Uint8Array, name: string): Uint8Array {
     if (!errorCodes(error).includes('ERR_BUFFER_TOO_LARGE')) throw damaged(name)
     // A few kilobytes can be inflated to gigabytes.
     const most = `${SNAPSHOT_BYTES / 1024 / 1024} MiB`
-    const why = `${name} has a snapshot of more than ${most}, as no agent writes`
+    const why = `${name} is invalid: its snapshot exceeds the limit of ${most}`
     throw refusal('recording.too-long', why)
   }
 }
 
 function damaged(name: string): OperatorError {
-  return refusal('recording.damaged', `${name} is damaged in its first part, the snapshot`)
+  return refusal('recording.damaged', `${name} is corrupt: its initial snapshot cannot be read`)
 }
 
 function otherVersion(name: string, found: string, own: string): OperatorError {
   return new OperatorError(
     'recording.version',
-    `${name} was recorded by ${found}, this is ${own}: another version may decide otherwise.`,
+    `${name} was recorded by ${found}, but this is ${own}. Replay ` +
+      'is deterministic only with the same version.',
     'Replay it with the version that recorded it.',
   )
 }
@@ -116,6 +118,6 @@ function refusal(code: string, what: string): OperatorError {
   return new OperatorError(
     code,
     `${what}.`,
-    'Give a file that `murmur agent` wrote with its flag --record.',
+    msg`Use a file written by ${command('agent --record FILE')}.`,
   )
 }

@@ -28,7 +28,7 @@ export function checkHttp(
   patience: Millis,
   signal: AbortSignal,
 ): Promise<CheckResult> {
-  if (!URL.canParse(url)) return Promise.resolve({ ok: false, words: `GET ${url}: this is no URL` })
+  if (!URL.canParse(url)) return Promise.resolve({ ok: false, words: `GET ${url}: invalid URL` })
   return new Promise((resolve) => {
     const headers = { 'user-agent': 'murmur-check', connection: 'close' }
     // A certificate names no address, and whether a server works does not depend on who has signed for it.
@@ -42,7 +42,7 @@ export function checkHttp(
     })
     const say = (ok: boolean, words: string): void => {
       forget()
-      const why = isLate ? `not done after ${patience / 1000} s` : words
+      const why = isLate ? `timed out after ${patience / 1000} s` : words
       resolve({ ok: ok && !isLate, words: `GET ${url}: ${why}`.trim() })
     }
     request.on('error', (error) => say(false, errorText(error)))
@@ -105,7 +105,7 @@ export function checkCommand(
     child.on('exit', (code, killed) => {
       forget()
       end()
-      const why = isLate ? `not done after ${patience / 1000} s` : (killed ?? `exit code ${code}`)
+      const why = isLate ? `timed out after ${patience / 1000} s` : (killed ?? `exit code ${code}`)
       // What it wrote just before its end has still to be read.
       setImmediate(() => {
         // One that it left in another group may hold them open for ever.

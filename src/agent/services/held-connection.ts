@@ -39,7 +39,7 @@ export class HeldConnection {
 
   private open(): void {
     let openedAt: number | undefined
-    let words = `it did not answer for ${PATIENCE / 1000} s`
+    let words = `connection timed out after ${PATIENCE / 1000} s`
     const socket = connect({
       ...{ host: this.host, port: this.port, timeout: PATIENCE },
       ...{ keepAlive: true, keepAliveInitialDelay: QUIET },

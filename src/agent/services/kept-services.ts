@@ -39,13 +39,11 @@ export class KeptServices {
       this.text = readFileSync(this.path, 'utf8')
     } catch (error) {
       if (!errorCodes(error).includes('ENOENT'))
-        this.warn(
-          `${this.path} cannot be read (${errorText(error)}): tell the agent of its services again.`,
-        )
+        this.warn(`Cannot read ${this.path}: ${errorText(error)}. Register the services again.`)
       return []
     }
     const read = v.safeParse(Shape, parsedJson(this.text))
-    if (!read.success) this.warn(`${this.path} is damaged: tell the agent of its services again.`)
+    if (!read.success) this.warn(`${this.path} is corrupt. Register the services again.`)
     return read.success ? read.output : []
   }
 
@@ -63,7 +61,9 @@ export class KeptServices {
       })
       .catch((error: unknown) => {
         this.isBehind = true
-        this.warn(`A restart would forget the last changes of services: ${errorText(error)}`)
+        this.warn(
+          `Cannot save the registered services, so a restart would lose recent changes: ${errorText(error)}`,
+        )
       })
   }
 }

@@ -37,7 +37,7 @@ export class ServiceHealth {
   private readonly checks = new Map<CheckKind, Checked>()
   /** undefined until somebody has looked. */
   private isOpen: boolean | undefined
-  private portWords = 'nobody has looked yet'
+  private portWords = 'not checked yet'
   private draining = false
   private wasWell = false
   private wasUp = false
@@ -97,10 +97,10 @@ export class ServiceHealth {
       return { state: 'up', words: '' }
     }
     const state = this.wasUp ? 'failing' : 'starting'
-    if (isWell) return { state, words: 'it has come and gone, and is watched for a while' }
+    if (isWell) return { state, words: 'flapping; waiting until it is stable' }
     if (!this.isOpen) return { state, words: this.portWords }
     const failed = [...this.checks.values()].find(({ passed }) => !passed)
-    return { state, words: failed?.words ?? 'its first check runs' }
+    return { state, words: failed?.words ?? 'first health check in progress' }
   }
 
   /** Whether it works now, though it may not be called up yet. */

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { createFinding } from '../../cluster/reports/finding.js'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
+import { msg, setting as agentSetting } from '../../base/message.js'
 import { errorText } from '../../base/thrown.js'
 import { utf8Length } from '../../base/utf8.js'
 import {
@@ -95,7 +96,7 @@ export class Services {
         // Its address may come to this host later, as one that keepalived moves.
         if (!this.watched.has(id)) this.watch(id, setting, false)
       } catch (error) {
-        warn(`The service ${id} is told of no more: ${errorText(error)}`)
+        warn(`Cannot restore the registration of service ${id}: ${errorText(error)}`)
       }
     this.kept = kept
     this.keep()
@@ -113,8 +114,9 @@ export class Services {
     if ((setting.http ?? setting.https) !== undefined && !isOwn && !isHere(reached))
       throw new OperatorError(
         'services.elsewhere',
-        `${reached} is another host, whose pages this agent reads only if it was started with the service.`,
-        'Give the service to the agent of its own host, or start this one with --service.',
+        `An HTTP check of another host (${reached}) can only be configured at startup.`,
+        msg`Register the service with the agent on its own host, or start this agent with
+          ${agentSetting('service')}.`,
       )
     this.watch(id, setting, isOwn)
   }
@@ -134,14 +136,15 @@ export class Services {
     if (utf8Length(id) > TEXT_MAX)
       throw new OperatorError(
         'services.id',
-        `The id of the service ${name} has ${utf8Length(id)} bytes, and at most ${TEXT_MAX} are taken.`,
-        'Give it a shorter one.',
+        `The ID of service ${name} has ${utf8Length(id)} bytes; the limit is ${TEXT_MAX}.`,
+        'Use a shorter ID.',
       )
     if (!fit([...others, service], this.room))
       throw new OperatorError(
         'services.full',
-        `There is no room for the service ${id}: an agent tells of at most ${SERVICES_MAX}, in ${this.room / 1024} KiB.`,
-        'Give services shorter tags and texts, or remove those that are gone.',
+        `Cannot register service ${id}: the limit per agent is ` +
+          `${SERVICES_MAX} services and ${this.room / 1024} KiB.`,
+        'Shorten the tags and metadata of services, or deregister unused ones.',
       )
     if (before !== undefined && isDeepStrictEqual(watchOf(before.setting), watchOf(setting))) {
       // What was seen of it still holds: a database with another role goes on.

@@ -115,8 +115,8 @@ export class WatchedService {
     this.port(
       isOpen,
       elsewhere.length === 0
-        ? `nobody listens at port ${port}`
-        : `it listens at ${elsewhere.join(' and ')} only, where others do not reach it`,
+        ? `nothing is listening on port ${port}`
+        : `listening only on ${elsewhere.join(' and ')}, not on its advertised address`,
     )
   }
 
@@ -127,7 +127,7 @@ export class WatchedService {
     const { heartbeat } = this.setting
     if (heartbeat !== undefined && word === 'up') {
       clearTimeout(this.heartbeat)
-      const late = (): void => this.say('failing', `no word of it for ${heartbeat} s`)
+      const late = (): void => this.say('failing', `no heartbeat for ${heartbeat} s`)
       this.heartbeat = setTimeout(late, heartbeat * 1000).unref()
     }
     this.changed()
@@ -181,7 +181,10 @@ export class WatchedService {
       const { checkHttp } = await import('./check.js')
       // No request may have pages of other hosts read, and an address may have moved since.
       if (this.isAsked && !isHere(this.host))
-        return { ok: false, words: `${this.host} is another host now, whose pages are not read` }
+        return {
+          ok: false,
+          words: `HTTP check skipped: ${this.host} is no longer an address of this host`,
+        }
       return checkHttp(`${scheme}://${host}${place}`, PATIENCE, signal)
     }
   }

@@ -136,7 +136,7 @@ test('a token that is taken out of the file ends within a second, and its stream
   expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
   // One that cannot be read takes nothing away.
   await rm(tokensFile)
-  await until(() => words.some((each) => each.includes('The former tokens stay valid')))
+  await until(() => words.some((each) => each.includes('tokens remain valid')))
   expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
 })
 
@@ -182,7 +182,7 @@ test('with tokens a new node opens its API to other hosts', async () => {
   const { port } = new URL(`http://${agent.api}`)
   const response = await fetch(`http://127.0.0.1:${port}/v1/status`)
   expect([response.status, response.headers.get('www-authenticate')]).toEqual([401, 'Bearer'])
-  expect(words).toEqual([expect.stringContaining('give it --api-cert and --api-key')])
+  expect(words).toEqual([expect.stringContaining('--api-cert and --api-key')])
 })
 
 test('a tokens file that is not valid names its lines, and starts no agent', async () => {

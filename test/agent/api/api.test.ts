@@ -567,7 +567,7 @@ describe('forgetting a dead node', () => {
   test.each([
     ['n1', 409, 'change.refused', /n1 is up/],
     ['twin', 409, 'node.ambiguous', /2 nodes are called twin/],
-    ['n9', 404, 'node.unknown', /No node called n9/],
+    ['n9', 404, 'node.unknown', /\bn9\b/],
   ])('%s is refused, and nothing is done', async (node, status, code, message) => {
     const error = { code, message: expect.stringMatching(message) }
     expect(await forget(node)).toMatchObject({ status, body: { error } })
@@ -668,15 +668,15 @@ describe('ring and endpoints', () => {
   })
 
   test.each([
-    ['/v1/ranges', 'keyspace.refused', /names no keyspace/],
+    ['/v1/ranges', 'keyspace.refused', /`keyspace`/],
     ['/v1/ring?keyspace=k-s', 'keyspace.refused', /"k-s" is no name of a keyspace/],
     ['/v1/ring?keyspace=ks&replication=dc3=1', 'keyspace.refused', /did you mean dc1\?$/],
     ['/v1/status?keyspace=ks&replication=x', 'keyspace.refused', /is no replication/],
-    ['/v1/status?replication=3', 'keyspace.refused', /A replication is that of a keyspace/],
-    ['/v1/endpoints?key=1', 'keyspace.refused', /names no keyspace/],
-    ['/v1/endpoints?keyspace=ks', 'key.refused', /names no key/],
-    ['/v1/endpoints?keyspace=ks&hex=abc', 'key.refused', /names no key/],
-    ['/v1/endpoints?keyspace=ks&hex=ab&key=a', 'key.refused', /names no key/],
+    ['/v1/status?replication=3', 'keyspace.refused', /`replication`/],
+    ['/v1/endpoints?key=1', 'keyspace.refused', /`keyspace`/],
+    ['/v1/endpoints?keyspace=ks', 'key.refused', /\bkey\b/],
+    ['/v1/endpoints?keyspace=ks&hex=abc', 'key.refused', /\bkey\b/],
+    ['/v1/endpoints?keyspace=ks&hex=ab&key=a', 'key.refused', /\bkey\b/],
   ])('%s is refused', async (path, code, message) => {
     const { status, body } = await ask(path)
     expect(status).toBe(400)
@@ -807,7 +807,7 @@ describe('a data plane in another process', () => {
       const answer = put({ epoch: 7 })
       while (commands.length === 0) await new Promise(setImmediate)
       jest.advanceTimersByTime(5000)
-      expect(await answer).toEqual(refused(503, 'store.failed', { next: 'Say it again.' }))
+      expect(await answer).toEqual(refused(503, 'store.failed', {}))
     })
 
     test('and is refused what is no epoch, and one that its node does not act on', async () => {
@@ -815,11 +815,11 @@ describe('a data plane in another process', () => {
       expect(await put({ epoch: '7' })).toEqual(refused(400, 'store.malformed'))
       expect(commands).toEqual([])
       refusal = 'this node is at epoch 6 itself'
-      const message = 'The store cannot serve by this epoch: this node is at epoch 6 itself.'
+      const message = expect.stringContaining('epoch 6')
       const next = expect.stringContaining('GET /v1/ranges')
       expect(await put({ epoch: 7 })).toEqual(refused(409, 'epoch.other', { message, next }))
       ownStore = undefined
-      const none = { next: 'Start it with --own-data.' }
+      const none = { next: expect.stringContaining('--external-data') }
       expect(await put({ epoch: 7 })).toEqual(refused(409, 'store.none', none))
     })
   })
@@ -879,7 +879,7 @@ test('as many follow events as the agent was told to let in, and others are told
   }
   expect(await ask('/v1/events')).toMatchObject({
     status: 503,
-    body: { error: { code: 'events.full', message: '2 programs listen already.' } },
+    body: { error: { code: 'events.full', message: expect.stringMatching(/\b2\b/) } },
   })
 })
 

@@ -72,7 +72,7 @@ test('a renewed certificate is shown without a restart, half of one is not', asy
   await until(() => words.some((each) => each.includes('continues with the former certificate')))
   expect(await shownBy(started)).toBe('murmur.test')
   await keep(renewed)
-  await until(() => words.some((each) => each.startsWith('The API has the certificate')))
+  await until(() => words.some((each) => each.startsWith('Reloaded')))
   expect(await shownBy(started)).toBe('murmur.renewed')
 })
 
@@ -127,7 +127,7 @@ test('files that do not belong together start no agent', async () => {
   await expect(start()).rejects.toMatchObject({ code: 'certificate.refused' })
   await expect(start({ apiKey: '' })).rejects.toMatchObject({
     code: 'certificate.refused',
-    message: 'A certificate was given without its key.',
+    message: expect.stringContaining('no private key'),
   })
 })
 
@@ -140,7 +140,7 @@ test('a key of another kind than the certificate is told of, and replaces no pai
   const started = await start()
   await until(isSaid('The API answers nobody'))
   await keep(first)
-  await until(isSaid('The API has the certificate'))
+  await until(isSaid('Reloaded'))
   await keep(half)
   await until(isSaid('continues with the former certificate'))
   expect(await shownBy(started)).toBe('murmur.test')

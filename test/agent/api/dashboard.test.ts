@@ -92,7 +92,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
 
   test('shows the services beside the agents, and why one is not up', async () => {
     expect((await cluster.ask('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
-    await page.getByRole('row', { name: /^web starting .* n2 nobody listens at port 9$/ }).waitFor()
+    await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
     await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
     // What happened is said in words, not in the codes of the log.
     await page.locator('.events').getByText('The ring has changed').first().waitFor()
@@ -222,7 +222,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
       await route.fulfill({ response })
     })
     await own.getByRole('dialog').locator('button[type=submit]').click()
-    await says('This is n2, and the request is meant for another agent.', own)
+    await says(/another agent.* n2\./, own)
     await own.close()
   })
 

@@ -186,7 +186,7 @@ test('a key with half a character is written and deleted as released agents did,
   await send('POST', '/v1/kv/shop', JSON.stringify({ put: [['caf\ud83d', 'cut']] }))
   await send('POST', '/v1/kv/shop', JSON.stringify({ delete: ['caf\ud83d'] }))
   expect(values).toEqual(['cut', ''])
-  expect(logged).toEqual([expect.stringContaining('half a character')])
+  expect(logged).toEqual([expect.stringContaining('lone surrogate')])
 })
 
 test('a key with half a character is not written over the row of another key', async () => {

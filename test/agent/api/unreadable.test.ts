@@ -5,10 +5,10 @@ import { PassThrough } from 'node:stream'
 import { Reception } from '../../../src/agent/api/reception.js'
 
 test.each([
-  ['ERR_HTTP_REQUEST_TIMEOUT', false, /^HTTP\/1.1 408 .*did not arrive in time/s],
+  ['ERR_HTTP_REQUEST_TIMEOUT', false, /^HTTP\/1.1 408 .*"request\.unreadable"/s],
   ['ERR_HTTP_REQUEST_TIMEOUT', true, /^$/],
-  ['HPE_HEADER_OVERFLOW', true, /^HTTP\/1.1 400 .*have at most \d+ bytes/s],
-  ['HPE_INVALID_METHOD', false, /^HTTP\/1.1 400 .*no request of HTTP/s],
+  ['HPE_HEADER_OVERFLOW', true, /^HTTP\/1.1 400 .*"request\.too-long".* \d+ bytes/s],
+  ['HPE_INVALID_METHOD', false, /^HTTP\/1.1 400 .*"request\.unreadable"/s],
 ])('%s, terse: %s', async (code, isTerse, answer) => {
   const server = createServer()
   new Reception(server, () => undefined, { isTerse })

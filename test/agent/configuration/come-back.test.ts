@@ -25,11 +25,11 @@ afterEach(() => rmSync(base, { recursive: true, force: true }))
 
 test.each([
   ['by the others, where there is no code', KEYLESS, ['--seeds 10.0.0.1:7946,10.0.0.2:7946']],
-  ['by a code, where the key went with the disk', KEYED, ['--join CODE']],
-  ['by a code, and founds no second ring', { ...KEYED, new: true }, ['--join CODE', '--new']],
+  ['by a code, where the key went with the disk', KEYED, ['--join TOKEN']],
+  ['by a code, and founds no second ring', { ...KEYED, new: true }, ['--join TOKEN', '--new']],
   ['by the seeds that it has', { ...KEYLESS, seeds: OTHERS }, []],
   ['by the code that it has', { ...KEYED, seeds: OTHERS, join: 'murmur1-a' }, []],
-  ['by a code, where its seeds want a key', { ...KEYED, seeds: OTHERS }, ['--join CODE']],
+  ['by a code, where its seeds want a key', { ...KEYED, seeds: OTHERS }, ['--join TOKEN']],
 ])('it comes back %s', (_, given, flags) => {
   const step = comeBack(given, { others: OTHERS, as: 'n3' })
   const said = step.do === 'mend' ? step.how : ''
@@ -82,7 +82,7 @@ test('an agent that is to replace a node, and was told of no cluster, says so', 
   const fresh = { restored: null, restoredRing: { record: null }, isEarlier: false }
   const given = { ...KEYLESS, replace: 'n3' }
   expect(uselessReplace(given, fresh)?.steps).toMatchObject([
-    { how: expect.stringContaining('--join CODE') },
+    { how: expect.stringContaining('--join TOKEN') },
   ])
   expect(uselessReplace({ ...given, seeds: OTHERS }, fresh)).toBeUndefined()
 })

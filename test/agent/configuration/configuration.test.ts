@@ -125,10 +125,10 @@ test('an empty variable counts as none', async () => {
 })
 
 test.each([
-  ['conf.toml', 'x', 'conf.toml: name it .yaml, .yml or .json'],
+  ['conf.toml', 'x', 'conf.toml: the file name must end in .yaml, .yml or .json'],
   ['conf.json', '{', /^conf\.json: /],
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
-  ['conf.yaml', '- a', 'conf.yaml: give settings as names with values'],
+  ['conf.yaml', '- a', 'conf.yaml: expected a mapping'],
   ['conf.yaml', 'config: other.yaml', /^conf\.yaml: config \(in a file\): unknown setting/],
 ])('a file %s holding %j is refused in one sentence', async (config, file, says) => {
   const told = await problems({ file, flags: { config } })
@@ -146,7 +146,7 @@ test('a file that is not there is said so', async () => {
   })
   expect(loaded).toEqual({
     kind: 'refused',
-    problems: ['gone.json: cannot be read, there is no such file'],
+    problems: [expect.stringMatching(/^gone\.json: .*no such file/)],
   })
 })
 
@@ -184,7 +184,7 @@ test.each(['a.yaml', 'a.json'])('a key that comes twice in %s is refused', async
 test('an address that stands for every address is nothing to advertise', async () => {
   for (const advertise of ['0.0.0.0:7946', '[::]:7946'])
     expect(await load({ flags: { advertise } })).toMatchObject({
-      warnings: [expect.stringContaining(`Other hosts cannot reach this agent at ${advertise}`)],
+      warnings: [expect.stringContaining(`address ${advertise}`)],
     })
   expect(await load({ flags: { advertise: '10.0.0.1:7946' } })).toMatchObject({ warnings: [] })
 })
@@ -215,7 +215,7 @@ test('~ is the home folder, unless there is a folder that is really called so', 
   mkdirSync(join(folder, '~/murmur'), { recursive: true })
   process.chdir(folder)
   try {
-    const warnings = [expect.stringContaining('really called ~/murmur')]
+    const warnings = [expect.stringContaining('named ~/murmur')]
     expect(await at('~/murmur')).toMatchObject({ configuration: { dataDir: '~/murmur' }, warnings })
   } finally {
     process.chdir(before)

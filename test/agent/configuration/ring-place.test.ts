@@ -67,11 +67,8 @@ async function forget(): Promise<void> {
 test('a member does not start with what was changed, and is told the way out', async () => {
   await found()
   for (const [changed, says] of [
-    [{ dc: 'dc2' }, /with `dc: dc1`, and was started with `dc: dc2`/],
-    [
-      { rack: 'r 9', tokens: 4 },
-      /rack1` `tokens: 16`, and was started with `rack: 'r 9'` `tokens: 4`/,
-    ],
+    [{ dc: 'dc2' }, /with `dc: dc1`, .* `dc: dc2`/],
+    [{ rack: 'r 9', tokens: 4 }, /rack1` `tokens: 16`, .* `rack: 'r 9'` `tokens: 4`/],
   ] as const) {
     const error: unknown = await start(changed).catch((thrown: unknown) => thrown)
     expect(error).toMatchObject({
@@ -111,7 +108,7 @@ test('one that has the data directory of another host is told so, and not to tak
   expect(start(two.address)).toThrow(
     expect.objectContaining({
       code: 'place.changed',
-      message: expect.stringContaining('the data directory of n1'),
+      message: expect.stringContaining('belongs to n1'),
       next: expect.not.stringContaining('--rack'),
     }),
   )

@@ -181,7 +181,7 @@ test('a request that comes while the agent stops gets no answer, which could be 
 test('a request that cannot be taken is refused by a status that every library knows', async () => {
   const url = `http://${doors[0]?.address ?? ''}/v1/kv/a`
   const large = await fetch(url, { method: 'PUT', body: 'x'.repeat(1024 * 1024 + 1) })
-  expect([large.status, await large.text()]).toEqual([400, expect.stringContaining('at most')])
+  expect([large.status, await large.text()]).toEqual([400, expect.stringMatching(/\d+ bytes/)])
   const packed = { 'content-encoding': 'zstd' }
   expect((await fetch(url, { method: 'PUT', body: 'x', headers: packed })).status).toBe(400)
 })
@@ -296,7 +296,7 @@ test('a store that is full takes renewals and a leader, and says so to whoever w
 
 test.each([
   ['majority', 'murmur doctor'],
-  ['ring', 'belongs to no ring'],
+  ['ring', 'joins a ring'],
 ] as const)('a store without voters says what to do: %s', async (why, next) => {
   store.silent = why
   const said = await ask('PUT', LEADER, 'pg1')

@@ -86,10 +86,12 @@ test('a check is made or refused, and never left out', async () => {
   const said: unknown[] = []
   const register = (Check: object) =>
     ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, Check }, said)
-  await expect(register({ Args: ['/bin/true'] })).rejects.toThrow('a check with args')
-  await expect(register({ GRPC: 'localhost:80' })).rejects.toThrow('a check with grpc')
-  await expect(register({ TCP: 'localhost:8080' })).rejects.toThrow('at another port')
-  await expect(register({ HTTP: 'localhost:80/health' })).rejects.toThrow('is no URL')
+  await expect(register({ Args: ['/bin/true'] })).rejects.toThrow('type args')
+  await expect(register({ GRPC: 'localhost:80' })).rejects.toThrow('type grpc')
+  await expect(register({ TCP: 'localhost:8080' })).rejects.toThrow(/tcp .*port/)
+  await expect(register({ HTTP: 'localhost:80/health' })).rejects.toThrow(
+    /"localhost:80\/health" .*URL/,
+  )
   await register({ HTTP: 'https://localhost/primary', TTL: '', Args: [], GRPC: null })
   expect(said).toMatchObject([['web', { https: ':443/primary' }]])
 })
@@ -134,9 +136,7 @@ test('a service registers as Patroni does it, and says how it is', async () => {
   await ask('PUT', '/v1/agent/service/register', far, said)
   expect(said).toMatchObject([['far', { host: 'far.invalid', http: undefined }]])
   await expect(ask('PUT', '/v1/agent/check/pass/unknown')).rejects.toThrow('Unknown service ID')
-  await expect(ask('PUT', '/v1/agent/service/register', { Name: 'a b' })).rejects.toThrow(
-    'not valid',
-  )
+  await expect(ask('PUT', '/v1/agent/service/register', { Name: 'a b' })).rejects.toThrow('Invalid')
 })
 
 test('yes and no are read as Go reads them', async () => {
@@ -155,7 +155,7 @@ test.each([
 ])('of two checks of one kind none is left out: %j', async (...Checks) => {
   const register = (given: object[]) =>
     ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, Checks: given })
-  await expect(register(Checks)).rejects.toThrow('several checks')
+  await expect(register(Checks)).rejects.toThrow('more than one')
   expect(await register([{ HTTP: 'http://localhost/' }, { TTL: '10s' }])).toBe('')
 })
 

@@ -160,7 +160,7 @@ test('who keeps no rows is not taken for the place of one that does', async () =
   await until(() => allNormal(3), 'founded')
   await start('n4', false)
   const refused = {
-    error: { code: 'change.refused', next: expect.stringContaining('with the same settings') },
+    error: { code: 'change.refused', next: expect.stringContaining('same storage mode') },
   }
   await until(async () => {
     const change = { kind: 'replace', node: 'n3', by: 'n4', dry: true }

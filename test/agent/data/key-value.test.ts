@@ -156,7 +156,7 @@ describe('rows', () => {
     const seen = await look()
     expect(seen).toMatchObject([
       { name: 'n1', newest: true, value: '0.90', stamp, why: null },
-      { name: 'n2', newest: false, found: false, stamp: null, why: 'no answer' },
+      { name: 'n2', newest: false, found: false, stamp: null, why: 'no response' },
       { name: 'n3', newest: false, value: '0.80', why: null },
     ])
     expect(await look()).toEqual(seen)
@@ -512,7 +512,7 @@ describe('failures name who is missing', () => {
     expect((await putRow(kv('n1'), asked(), 'apple', apple)).body).toMatchObject({ missed: ['n3'] })
     const all = await putRow(kv('n1'), asked({ level: 'ALL' }), 'apple', apple)
     expect(all).toMatchObject({ status: 503, body: { error: { code: 'kv.unavailable' } } })
-    expect(JSON.stringify(all.body)).toContain('3 replicas are needed, and these are down: n3')
+    expect(JSON.stringify(all.body)).toContain('3 replicas are required, but these are down: n3')
   })
 
   test('a datacenter in which nobody is down is not named as lacking', async () => {
@@ -523,14 +523,14 @@ describe('failures name who is missing', () => {
     const each = { ...asked({ level: 'EACH_QUORUM' }), keyspace: 'both' }
     const { body } = await getRow(serviceOf('n1', [ring]), each, 'a')
     const message =
-      '"a" at EACH_QUORUM: unavailable: 1 replicas are needed, and these are down: n3.'
+      '"a" at EACH_QUORUM: unavailable: 1 replicas are required, but these are down: n3.'
     expect(body).toMatchObject({ error: { message } })
   })
 
   test.each([
-    ['one', 'TWO', '2 replicas are needed, and the row has only 1'],
-    ['eu', 'QUORUM', 'no node keeps this row'],
-    ['eu', 'LOCAL_QUORUM', 'no node of this datacenter keeps this row'],
+    ['one', 'TWO', '2 replicas are required, but the row has only 1'],
+    ['eu', 'QUORUM', 'the row has no replicas.'],
+    ['eu', 'LOCAL_QUORUM', 'no replicas in this datacenter'],
   ])('%s has too few copies for %s, and nobody is to be started', async (keyspace, level, why) => {
     const ring = after(founders('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: network({ dc2: 1 }) },

@@ -301,9 +301,7 @@ test('a module that opens none is named, and so is one for an agent without rows
     next: expect.stringContaining('install the packages'),
   })
   const places = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
-  await expect(runAgent(configurationOf({ ...places, storage: file }))).rejects.toThrow(
-    /to keep none/,
-  )
+  await expect(runAgent(configurationOf({ ...places, storage: file }))).rejects.toThrow(/`storage`/)
 })
 
 test('a first start that fails late leaves nothing running, and does not make the engine that of another node', async () => {

@@ -48,15 +48,15 @@ test('the first key seals, comments are skipped, and it may say the mode', () =>
 })
 
 test.each([
-  ['', 'it holds no key'],
-  [`0 ${A}`, 'line 1 is not ID KEY'],
-  [`256 ${A}`, 'line 1 is not ID KEY'],
-  [`1 ${A}00`, 'line 1 is not ID KEY'],
-  [`1 ${A} old`, 'line 1 is not ID KEY'],
-  [`1 ${A}\n1 ${B}`, 'line 2 has the id 1 of another key'],
-  [`1 ${A}\n2 ${A}`, 'line 2 repeats the key 1'],
-  [`encryption on\n1 ${A}`, 'line 1 is not encryption off|accept|prefer|require'],
-  [`encryption off\nencryption off\n1 ${A}`, 'line 2 sets the encryption a second time'],
+  ['', 'no keys'],
+  [`0 ${A}`, 'line 1 must have the form ID KEY'],
+  [`256 ${A}`, 'line 1 must have the form ID KEY'],
+  [`1 ${A}00`, 'line 1 must have the form ID KEY'],
+  [`1 ${A} old`, 'line 1 must have the form ID KEY'],
+  [`1 ${A}\n1 ${B}`, 'line 2 reuses the key ID 1'],
+  [`1 ${A}\n2 ${A}`, 'line 2 duplicates key 1'],
+  [`encryption on\n1 ${A}`, 'line 1 must have the form: encryption off|accept|prefer|require'],
+  [`encryption off\nencryption off\n1 ${A}`, 'line 2 sets the encryption mode a second time'],
 ])('%j is refused, and no key is repeated in the complaint', (text, complaint) => {
   expect(() => readKeyring(text)).toThrow(complaint)
   expect(() => readKeyring(text)).not.toThrow(/aaaa|bbbb/)
@@ -89,7 +89,7 @@ test('local up --secure makes one keyring for all agents, and keeps it', async (
 
 test('a folder in place of a keyring is called one, and nobody is told to change its mode', async () => {
   mkdirSync(file, { mode: 0o755 })
-  await expect(openKeyring(file)).rejects.toThrow(`${file} is a folder`)
+  await expect(openKeyring(file)).rejects.toThrow(`${file} is a directory`)
 })
 
 test('a keyring that others can read is refused by agents and commands', async () => {

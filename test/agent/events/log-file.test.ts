@@ -175,7 +175,7 @@ test('a socket, as /dev/stdout is under systemd, is refused with advice that fit
   const server = createServer().listen(path)
   await once(server, 'listening')
   expect(() => fileOutlet({ path, size: 0, days: 0, keep: 1 })).toThrow(
-    expect.objectContaining({ next: expect.stringContaining('It is a socket') }),
+    expect.objectContaining({ next: expect.stringContaining('socket') }),
   )
   await once(server.close(), 'close')
 })

@@ -130,6 +130,6 @@ test('a logger that throws does not end the step of the agent that logs', () => 
 test.each([{}, 'text', null, { log: true }])(
   '%j is no logger, and refused with a sentence',
   (given) => {
-    expect(() => logOf(given as unknown as Log)).toThrow('Give a logger of winston or pino')
+    expect(() => logOf(given as unknown as Log)).toThrow(/winston.*pino/)
   },
 )

@@ -97,7 +97,7 @@ test('UDP, TCP, the API and a Unix socket are opened again', async () => {
   await expect(ask(far, '/livez')).rejects.toMatchObject({ code: 'ECONNREFUSED' })
   await expect(ask(near, '/livez')).rejects.toMatchObject({ code: 'ENOENT' })
   await until(() => opened.length === 4)
-  const all = [`UDP ${far.address}`, `TCP ${far.address}`, `the API's ${far.api}`, near.api].sort()
+  const all = [`UDP ${far.address}`, `TCP ${far.address}`, `HTTP ${far.api} (API)`, near.api].sort()
   expect(shut.sort()).toEqual(all)
   expect(opened.sort()).toEqual(all)
   expect(await ask(near, '/livez')).toBe('{"alive":true}')

@@ -104,10 +104,10 @@ test('tokens that others can read on their way are named in the log, also those 
   const said: string[] = []
   const log = { ...silentLog, say: (_: string, text: string) => void said.push(text) }
   await start({ api: EVERYWHERE, consul: EVERYWHERE, tokensFile }, log)
-  const warnings = said.filter((text) => text.includes('takes tokens that whoever reads'))
+  const warnings = said.filter((text) => text.includes('over plain HTTP'))
   expect(warnings).toEqual([
     expect.stringMatching(/^The API at /),
-    expect.stringMatching(/^The port for Patroni at /),
+    expect.stringMatching(/^The Consul-compatible API at /),
   ])
 })
 

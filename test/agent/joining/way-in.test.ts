@@ -176,7 +176,7 @@ test('a member with --new says that it does not encrypt where its --keyring is n
   await found('a', { keyring })
   rmSync(keyring)
   await start({ ...own('a'), new: true, keyring })
-  expect(warnings).toEqual([expect.stringContaining(`no keyring ${keyring}`)])
+  expect(warnings).toEqual([expect.stringContaining(`keyring ${keyring}`)])
 })
 
 test.each([

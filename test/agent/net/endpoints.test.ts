@@ -51,7 +51,7 @@ test('a wildcard is advertised as an address that other hosts can use', async ()
   const reached = (host: string, version: 4 | 6, interfaces = NETS): Promise<string> =>
     ownAddress(
       { host, port: 7, version },
-      { interfaces, seeds: [], resolver: systemResolver, say: (text) => said.push(text) },
+      { interfaces, seeds: [], resolver: systemResolver, say: (text) => said.push(String(text)) },
     )
   expect(await reached('::', 6)).toBe('[2001:db8::5]:7')
   expect(await reached('0.0.0.0', 4, [])).toBe('127.0.0.1:7')
@@ -59,7 +59,7 @@ test('a wildcard is advertised as an address that other hosts can use', async ()
   expect(said).toEqual([])
   expect(await reached('0.0.0.0', 4)).toBe('10.1.2.3:7')
   expect(said).toEqual([
-    expect.stringMatching(/172\.17\.0\.1, 10\.1\.2\.3.* at 10\.1\.2\.3: give --adv/),
+    expect.stringMatching(/172\.17\.0\.1, 10\.1\.2\.3.* 10\.1\.2\.3; .*--advertise/),
   ])
 })
 
@@ -75,7 +75,7 @@ test('of several addresses that one is advertised from which the seeds are reach
     interfaces: NETS,
     resolver,
     sourceOf: source,
-    say: (text: string) => said.push(text),
+    say: (text: unknown) => said.push(String(text)),
   }
   const bound = { host: '0.0.0.0', port: 7, version: 4 } as const
   expect(await ownAddress(bound, { ...around, seeds: ['lost:1', 'seed:7946'] })).toBe('10.7.0.1:7')

@@ -134,7 +134,7 @@ test('what cannot be resolved is tried again soon, and complained of once a minu
   await list.start()
   await jest.advanceTimersByTimeAsync(59_000)
   expect(problems).toEqual([
-    'seed.example:7946: it cannot be resolved (getaddrinfo ENOTFOUND seed.example)',
+    'seed.example:7946: DNS lookup failed (getaddrinfo ENOTFOUND seed.example)',
   ])
   expect(asked.length).toBeGreaterThan(4)
   names['seed.example'] = ['10.0.0.1']
@@ -224,7 +224,7 @@ test('every seed that is in the way is named with its reason, until somebody was
   const seeds = [
     { seed: '10.0.0.1:1', addresses: ['10.0.0.1:1'], problem: undefined },
     { seed: 'two.example:1', addresses: ['10.0.0.2:1'], problem: undefined },
-    { seed: 'gone.example:1', addresses: [], problem: 'it cannot be resolved (ENOTFOUND)' },
+    { seed: 'gone.example:1', addresses: [], problem: 'DNS lookup failed (ENOTFOUND)' },
   ]
   expect(readiness({ ...calm, seeds })).toEqual({
     ready: false,

@@ -96,7 +96,7 @@ test('what is no server is refused with a sentence, since its agent would not st
   expect(() => checkServer(createServer())).not.toThrow()
   const application = { prependListener: () => undefined, listen: createServer }
   for (const given of [application, {}])
-    expect(() => checkServer(given as unknown as HttpServer)).toThrow('what `http.createServer` or')
+    expect(() => checkServer(given as unknown as HttpServer)).toThrow('`http.createServer`')
 })
 
 test('nothing waits for the answers to a client that sent several requests at once and left', async () => {

@@ -213,15 +213,15 @@ describe('a file that cannot be replayed', () => {
       return copy
     }
     expect(refused(new Uint8Array(0))).toBe('n1.rec is empty.')
-    expect(refused(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is no recording of an agent.')
-    expect(refused(bytes.subarray(0, 10))).toBe('n1.rec ends before its first step.')
-    expect(refused(bytes.subarray(0, 17))).toBe('n1.rec ends before its first step.')
-    expect(refused(bytes.subarray(0, 300))).toBe('n1.rec ends before its first step.')
-    expect(refused(changed(300))).toBe('n1.rec is damaged in its first part, the snapshot.')
-    expect(refused(bytes, '9.9.9')).toContain(`was recorded by ${release()}, this is 9.9.9`)
+    expect(refused(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is not an agent recording.')
+    expect(refused(bytes.subarray(0, 10))).toBe('n1.rec is truncated before its first step.')
+    expect(refused(bytes.subarray(0, 17))).toBe('n1.rec is truncated before its first step.')
+    expect(refused(bytes.subarray(0, 300))).toBe('n1.rec is truncated before its first step.')
+    expect(refused(changed(300))).toMatch(/^n1\.rec is corrupt/)
+    expect(refused(bytes, '9.9.9')).toContain(`was recorded by ${release()}, but this is 9.9.9`)
     const format = changed(17)
     format[17] = 2
-    expect(refused(format)).toContain('a program that writes format 2')
+    expect(refused(format)).toContain('format 2')
     const inside = replayOf(changed(bytes.length - 3000)).replay
     expect(inside.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
     expect(inside.steps).toBeGreaterThan(50)
@@ -244,17 +244,21 @@ describe('a file that cannot be replayed', () => {
     const packed = deflateSync(new Uint8Array(SNAPSHOT_BYTES + 1))
     const bytes = headBytes({ ...head, wall: 1, now: 1, hash: new Uint8Array(32) }, packed)
     expect(bytes.length).toBeLessThan(20_000)
-    expect(refused(bytes)).toBe('n1.rec has a snapshot of more than 16 MiB, as no agent writes.')
+    expect(refused(bytes)).toMatch(/^n1\.rec .*16 MiB/)
   })
 })
 
 describe('files that cannot be written', () => {
   test('refuse the start, where they are no recording or no folder is there', async () => {
     writeFileSync(path, 'a letter')
-    await expect(RecordingFiles.open(path, 1, () => undefined)).rejects.toThrow('was left alone')
+    await expect(RecordingFiles.open(path, 1, () => undefined)).rejects.toMatchObject({
+      code: 'record.taken',
+    })
     expect(readFileSync(path, 'utf8')).toBe('a letter')
     const nowhere = join(folder, 'no', 'n1.rec')
-    await expect(RecordingFiles.open(nowhere, 1, () => undefined)).rejects.toThrow('be written')
+    await expect(RecordingFiles.open(nowhere, 1, () => undefined)).rejects.toMatchObject({
+      code: 'record.failed',
+    })
   })
 
   const full = existsSync('/dev/full') ? test : test.skip
@@ -322,7 +326,7 @@ test('a state that is too large to be recorded is no reason not to start', async
     self,
     log,
   })
-  expect(said).toEqual([expect.stringMatching(/has stopped: .*16 MiB.*goes on without it/)])
+  expect(said).toEqual([expect.stringMatching(/^Stopped recording .*16 MiB/)])
   expect(recorder?.wake(1e6)).toEqual(expect.any(Array))
   await recorder?.close()
 })
@@ -406,7 +410,9 @@ test('zeros that a loss of power left hold up no start, unless something follows
   writeFileSync(path, Buffer.alloc(8192))
   await (await RecordingFiles.open(path, 4, () => undefined)).close()
   writeFileSync(path, Buffer.concat([Buffer.alloc(1024 * 1024), Buffer.from('a disk')]))
-  await expect(RecordingFiles.open(path, 4, () => undefined)).rejects.toThrow('was left alone')
+  await expect(RecordingFiles.open(path, 4, () => undefined)).rejects.toMatchObject({
+    code: 'record.taken',
+  })
 })
 
 test('a link stays, and the segments are where it leads', async () => {
@@ -428,7 +434,7 @@ test('a pipe or a device, such as /dev/null, is left alone, with a warning', asy
   await recorder.close()
   const self = { node, hostId: 'a', name: 'n1' }
   expect(await openRecorder({ path, size: 1, keep: 1, self, log })).toBeUndefined()
-  expect(said).toEqual([expect.stringContaining('is no regular file')])
+  expect(said).toEqual([expect.stringContaining('not a regular file')])
   expect(statSync(path).mode & 0o777).toBe(0o666)
 })
 

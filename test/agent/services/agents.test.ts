@@ -102,7 +102,9 @@ test('a service that is killed is out of the answers of all, and back with the n
   }
   await until(isFound)
   const { evidence } = await new Client({ agents: n2?.api ?? '' }).explain('n1')
-  expect(evidence.at(-1)?.detail).toBe(`web:${port} is failing: nobody listens at port ${port}`)
+  expect(evidence.at(-1)?.detail).toBe(
+    `web:${port} is failing: nothing is listening on port ${port}`,
+  )
   const next = await startServer(port)
   await until(() => statesAt(n2, 'web')?.[0] === 'up')
   next.kill('SIGKILL')

@@ -8,7 +8,7 @@ test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.
   'the check of %s fails',
   async (url) => {
     const result = await checkHttp(url, 1000, new AbortController().signal)
-    expect(result).toEqual({ ok: false, words: `GET ${url}: this is no URL` })
+    expect(result).toEqual({ ok: false, words: `GET ${url}: invalid URL` })
   },
 )
 

@@ -7,7 +7,7 @@ test('a service is starting until its first check has passed, and failing once t
   const health = new ServiceHealth(['http'])
   expect(health.standing(0).state).toBe('starting')
   health.port(true, '', 0)
-  expect(health.standing(0)).toEqual({ state: 'starting', words: 'its first check runs' })
+  expect(health.standing(0)).toEqual({ state: 'starting', words: 'first health check in progress' })
   health.checked('http', true, '200', 10)
   expect(health.standing(10)).toEqual({ state: 'up', words: '' })
   health.checked('http', false, '500', 20)
@@ -92,7 +92,10 @@ test('a process that takes over the port at once is another one', () => {
   health.checked('http', true, '', 0)
   health.drain(true)
   health.restarted(10)
-  expect(health.standing(10)).toMatchObject({ state: 'starting', words: 'its first check runs' })
+  expect(health.standing(10)).toMatchObject({
+    state: 'starting',
+    words: 'first health check in progress',
+  })
   health.checked('http', true, '', 20)
   expect(health.standing(20).state).toBe('up')
 })

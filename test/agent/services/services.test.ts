@@ -58,7 +58,7 @@ test('as many as there is room for may all fail, with long ids and words', () =>
   const fill = () => {
     for (; ; count++) add()
   }
-  expect(fill).toThrow('no room')
+  expect(fill).toThrow(expect.objectContaining({ code: 'services.full' }))
   for (let i = 0; i < count; i++)
     services.say(`${i}`.padEnd(255, 'x'), 'failing', 'why '.repeat(60))
   expect(count).toBeGreaterThan(90)
@@ -196,7 +196,9 @@ test('one whose address is elsewhere at a restart is kept, and its page is not r
   const warn = jest.fn()
   services.resume(new KeptServices(folder, warn), warn)
   expect(warn).not.toHaveBeenCalled()
-  await until(() => readUnwell(last('services.unwell'))[0]?.words.includes('another host') === true)
+  await until(
+    () => readUnwell(last('services.unwell'))[0]?.words.includes('no longer an address') === true,
+  )
   await services.close()
   expect([heard, JSON.parse(readFileSync(path, 'utf8'))]).toMatchObject(['', [['web', web]]])
   rmSync(folder, { recursive: true })
