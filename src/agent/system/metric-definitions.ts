@@ -32,7 +32,7 @@ const AGENT = {
 const CLUSTER = {
   members: gauge('Members that are up, suspect, down or gone (left or removed).', 'liveness'),
   findings: gauge(
-    'Current findings of murmur doctor; grave="true" means critical.',
+    'Current findings of the doctor command; grave="true" means critical.',
     'code',
     'grave',
     'node',
