@@ -67,26 +67,27 @@ const PLAIN_PATRONI =
 /** What a program may put in the place of an agent's own parts. */
 export interface AgentOptions {
   /**
-   * A logger of winston or pino, or what `openLog` returns. Without one the agent logs nothing: a program can subscribe to
-   * its events.
+   * A winston or pino logger, or the result of `openLog`. Without one the agent logs nothing, but
+   * its events are still available through `subscribe`.
    */
   readonly log?: Log | WinstonLogger | PinoLogger | undefined
   readonly resolver?: Resolver | undefined
-  /** Names as released builds read them from the same settings: `loadConfiguration` tells them. */
+  /** Setting values as older versions parsed them. Pass on what `loadConfiguration` returns. */
   readonly misread?: Misread | undefined
   /**
-   * Whether Ctrl-C, SIGTERM and SIGHUP first hand over what this agent leads and holds, in about a second; true
-   * unless it is given. A program that listens to a signal itself is left alone with it.
+   * Whether SIGINT, SIGTERM and SIGHUP release the agent's locks and leaderships before the process
+   * exits, which takes about a second. Defaults to true. The agent ignores a signal that the
+   * application handles itself.
    */
   readonly signals?: boolean | undefined
   /**
-   * An HTTP server of the program. The other copies see where it answers, as the `url` of this node. At a signal it answers
-   * its last requests, for at most 10 s, before the agent stops.
+   * The application's HTTP server. Its address is published as this node's `url`. On a signal, it
+   * gets up to 10 s to finish its requests before the agent stops.
    */
   readonly server?: HttpServer | undefined
   /**
-   * Opens the engine that rows are kept in, with `kv`: instead of LevelDB, or of what the setting
-   * `storage` names. It gets a directory of its own.
+   * Opens the storage engine of the key-value store, in place of LevelDB or the setting `storage`.
+   * The engine gets a directory of its own. Requires `kv`.
    */
   readonly storage?: OpenEngine | undefined
 }
@@ -96,8 +97,10 @@ function isConfiguration(given: unknown): given is Configuration {
 }
 
 /**
- * Starts an agent in this program: sockets, a data directory and, unless `api` is `off`, the HTTP
- * API. @throws {OperatorError} when it cannot start; then nothing is left open
+ * Starts an agent in this process: binds its sockets, opens its data directory and, unless `api` is
+ * `off`, serves the HTTP API.
+ *
+ * @throws {OperatorError} if the agent cannot start. Nothing is left open in that case.
  *
  * @example
  *   const agent = await runAgent(configurationOf({ name: 'worker-1', dataDir: './data' }))

@@ -19,15 +19,15 @@ export function wireWords(bytes: Uint8Array, legend: Legend): string {
   const ofLocks = isOfLocks(bytes) ? readLockMessage(bytes) : undefined
   if (ofLocks !== undefined) {
     const { head, body } = ofLocks
-    return `locks: ${declaredWords(body, legend, [`committee ${head.since}`])}`
+    return `locks: ${declaredWords(body, legend, [`voter set of epoch ${head.since}`])}`
   }
   const ofRing = isOfChain(bytes) ? readMessage(bytes) : undefined
   if (ofRing !== undefined) {
     const { head, body } = ofRing
-    return `ring: ${declaredWords(body, legend, [`holds record ${head.epoch}`])}`
+    return `ring: ${declaredWords(body, legend, [`sender epoch ${head.epoch}`])}`
   }
   const message = decode(bytes, FRAME_LIMIT)
-  return 'kind' in message ? `junk, ${message.reason}` : messageWords(message, legend)
+  return 'kind' in message ? `undecodable (${message.reason})` : messageWords(message, legend)
 }
 
 /**
@@ -87,7 +87,7 @@ function listWords(items: readonly unknown[], legend: Legend): string {
 function bytesWords(bytes: Uint8Array): string {
   const record = parse(RingRecord, bytes)
   if (record !== undefined) return `record ${record.epoch}`
-  if (bytes.length > TOLD) return `of ${bytes.length} bytes`
+  if (bytes.length > TOLD) return `(${bytes.length} bytes)`
   // A key or a value may have text between binary numbers: one dot stands for each run of those.
   return `"${String.fromCharCode(...bytes).replaceAll(/[^ -~]+/g, '.')}"`
 }

@@ -24,23 +24,23 @@ function ofLocks(body: LockBody): string {
 test('of the ring: the record that the sender holds, ballots with their proposer, records by epoch', () => {
   const ballot = { round: 2, by: idOf('n3') }
   expect(ofRing({ kind: 'prepare', ballot })).toBe(
-    'ring: prepare { holds record 1; ballot (round 2, by n3) }',
+    'ring: prepare { sender epoch 1; ballot (round 2, by n3) }',
   )
   expect(ofRing({ kind: 'accept', ballot, value: first.bytes, inputs: null })).toBe(
-    'ring: accept { holds record 1; ballot (round 2, by n3); value record 1 }',
+    'ring: accept { sender epoch 1; ballot (round 2, by n3); value record 1 }',
   )
-  expect(ofRing({ kind: 'records', records: [] })).toBe('ring: records { holds record 1 }')
+  expect(ofRing({ kind: 'records', records: [] })).toBe('ring: records { sender epoch 1 }')
 })
 
 test('of locks: the committee, the questions one by one, and no more than four of them', () => {
   const ask = { kind: 'prepare', name: 'report', ballot: 6, insists: false } as const
   expect(ofLocks({ kind: 'asks', life: 3, asks: [ask] })).toBe(
-    'locks: asks { committee 4; life 3; asks [prepare { name report; ballot 6 }] }',
+    'locks: asks { voter set of epoch 4; life 3; asks [prepare { name report; ballot 6 }] }',
   )
   const many = Array.from({ length: 9 }, () => ({ kind: 'leave', name: 'a' }) as const)
   expect(ofLocks({ kind: 'asks', life: 3, asks: many })).toContain('leave { name a }, 5 more]')
 })
 
 test('of neither: junk, with the reason', () => {
-  expect(wireWords(Uint8Array.of(0x52, 9), legend)).toMatch(/^junk, /)
+  expect(wireWords(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
 })
