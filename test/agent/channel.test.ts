@@ -101,7 +101,7 @@ test('what goes wrong is said, with the name of the copy', async () => {
   const send = (bytes = bytesOf('x')): Promise<Uint8Array> => a.send(other.hostId, bytes)
   await expect(send()).rejects.toMatchObject({
     code: 'channel.failed',
-    message: 'b could not answer: no room',
+    message: 'b failed to handle the message: no room',
   })
   const [reply] = await a.sendAll(bytesOf('x'))
   expect(reply?.error?.code).toBe('channel.failed')
@@ -197,7 +197,7 @@ test('the sender reads the words that `answer` threw, as far as an answer has ro
     },
   }))) as [ProgramChannel]
   const [short] = await a.sendAll(bytesOf(''))
-  expect(short?.error?.message).toBe('b could not answer: no order 17: no rows')
+  expect(short?.error?.message).toBe('b failed to handle the message: no order 17: no rows')
   const [long] = await a.sendAll(bytesOf('x'))
   expect(long?.error?.code).toBe('channel.failed')
 })

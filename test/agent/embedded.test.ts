@@ -128,7 +128,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   const said = warnings.mock.calls.map(([text]) => text)
   warnings.mockRestore()
   expect(said).toEqual([
-    expect.stringContaining('did you mean member.down?'),
+    expect.stringContaining('mean member.down?'),
     expect.stringContaining('not a function: undefined'),
     expect.stringMatching(/key.*the number 17/),
   ])

@@ -99,7 +99,7 @@ describe('a route', () => {
       for (const other of ROLES.filter(
         (each) => role !== 'none' && role !== 'read' && each !== role,
       )) {
-        const lacking = { status: 403, message: expect.stringContaining(`needs ${role}`) }
+        const lacking = { status: 403, message: expect.stringContaining(`role ${role}`) }
         expect([route, other, await ask(method, path, other)]).toEqual([route, other, lacking])
       }
     }
@@ -182,7 +182,7 @@ test('with tokens a new node opens its API to other hosts', async () => {
   const { port } = new URL(`http://${agent.api}`)
   const response = await fetch(`http://127.0.0.1:${port}/v1/status`)
   expect([response.status, response.headers.get('www-authenticate')]).toEqual([401, 'Bearer'])
-  expect(words).toEqual([expect.stringContaining('--api-cert and --api-key')])
+  expect(words).toEqual([expect.stringMatching(/`apiCert`.*`apiKey`/)])
 })
 
 test('a tokens file that is not valid names its lines, and starts no agent', async () => {

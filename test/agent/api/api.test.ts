@@ -565,8 +565,8 @@ describe('forgetting a dead node', () => {
   })
 
   test.each([
-    ['n1', 409, 'change.refused', /n1 is up/],
-    ['twin', 409, 'node.ambiguous', /2 nodes are called twin/],
+    ['n1', 409, 'change.refused', /n1\b.* up\b/],
+    ['twin', 409, 'node.ambiguous', /^2 .* twin: /],
     ['n9', 404, 'node.unknown', /\bn9\b/],
   ])('%s is refused, and nothing is done', async (node, status, code, message) => {
     const error = { code, message: expect.stringMatching(message) }
@@ -762,7 +762,7 @@ describe('a data plane in another process', () => {
     expect(commands).toEqual([{ kind: 'copied', move: 'm1' }])
     expect(await ask('/v1/moves/m2/copied', post)).toMatchObject({
       status: 404,
-      body: { error: { code: 'move.unknown', next: expect.stringContaining('--own-data') } },
+      body: { error: { code: 'move.unknown', next: expect.stringContaining('--external-data') } },
     })
     expect(commands.length).toBe(1)
   })

@@ -152,7 +152,7 @@ describe('what is not understood is refused by its name, and nothing is done', (
       ['POST', '/v1/drain', { [name]: '*' }, '', name.toLowerCase()] as const,
     ]),
     ['PUT', '/v1/kv/shop/a?ttl=5', {}, '1', 'ttl'],
-    ['PUT', '/v1/kv/shop/a?levl=ALL', {}, '1', 'did you mean level?'],
+    ['PUT', '/v1/kv/shop/a?levl=ALL', {}, '1', 'mean level?'],
     ['GET', '/v1/kv/shop/a?levl=ALL', {}, '', 'levl'],
     ['POST', '/v1/kv/shop?ttl=5', {}, '{"put":[]}', 'ttl'],
     ['POST', '/v1/kv/shop', {}, '{"put":[["a","1"]],"ttl":5}', 'ttl'],
@@ -320,7 +320,7 @@ test('who waits for a word before a long body is refused without it, others are 
 test('a batch that is too large names its limit', async () => {
   const get = Array.from({ length: 1001 }, () => 'a')
   const many = await send('POST', '/v1/kv/shop', JSON.stringify({ get }))
-  expect(many).toMatchObject({ status: 400, text: expect.stringContaining('at most 1000 rows') })
+  expect(many).toMatchObject({ status: 400, text: expect.stringMatching(/\b1001\b.*\b1000\b/) })
   const long = await send('POST', '/v1/kv/shop', Buffer.alloc(1_048_577, 'a'))
   expect(long).toMatchObject({
     status: 413,

@@ -128,7 +128,7 @@ test.each([
   ['conf.toml', 'x', 'conf.toml: the file name must end in .yaml, .yml or .json'],
   ['conf.json', '{', /^conf\.json: /],
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
-  ['conf.yaml', '- a', 'conf.yaml: expected a mapping'],
+  ['conf.yaml', '- a', 'conf.yaml: expected a mapping of setting names to values'],
   ['conf.yaml', 'config: other.yaml', /^conf\.yaml: config \(in a file\): unknown setting/],
 ])('a file %s holding %j is refused in one sentence', async (config, file, says) => {
   const told = await problems({ file, flags: { config } })
@@ -152,7 +152,7 @@ test('a file that is not there is said so', async () => {
 
 test.each(['', '\n', '# nothing yet\n'])('a file %j sets nothing, and is told of', async (file) => {
   const loaded = await load({ file, flags: { config: 'murmur.yaml' } })
-  const warnings = [expect.stringMatching(/^murmur\.yaml (is empty|sets nothing)/)]
+  const warnings = [expect.stringMatching(/murmur\.yaml (is empty|contains no settings)/)]
   expect(loaded).toMatchObject({ kind: 'settled', warnings })
 })
 

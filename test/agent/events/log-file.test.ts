@@ -140,7 +140,7 @@ test('the file lacks nothing where standard error took only a part', async () =>
 })
 
 test('a file that cannot be written is refused with the next step', () => {
-  expect(() => opened({ path: join(folder, 'none/log') })).toThrow(/cannot be written: ENOENT/)
+  expect(() => opened({ path: join(folder, 'none/log') })).toThrow(/none\/log: ENOENT/)
 })
 
 test('of a link it is the file that is put aside, so the log stays where the link leads', () => {

@@ -242,7 +242,7 @@ test.each(['TCP', 'UDP'])('a port whose %s side is taken is refused whole', asyn
   await expect(refused).rejects.toThrow(OperatorError)
   await expect(refused).rejects.toMatchObject({
     code: 'port.taken',
-    message: expect.stringContaining(`${side} 127.0.0.1:${taken.port} (--bind) is taken`),
+    message: expect.stringContaining(`${side} 127.0.0.1:${taken.port} (--bind)`),
   })
   const last = side === 'TCP' ? taken.tcp : taken.udp
   last.close()

@@ -203,7 +203,7 @@ test('a program that fails after its agent has ended is told of', async () => {
 test('a program that cannot be loaded starts nothing', async () => {
   const missing = begin({ program: join(base, 'none.mjs') })
   expect(await missing.code).toBe(1)
-  expect(missing.host.err).toMatch(/The program .*none\.mjs cannot be loaded: .* See --program\./)
+  expect(missing.host.err).toMatch(/none\.mjs: .* --program\. \(program\.missing\)/)
   await writeFile(join(base, 'empty.mjs'), '')
   const empty = begin({ program: join(base, 'empty.mjs') })
   expect(await empty.code).toBe(1)

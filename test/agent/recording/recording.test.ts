@@ -366,7 +366,7 @@ describe('what no snapshot takes ends the recording, and not the agent', () => {
     const log = { say: (_: string, text: string) => void said.push(text) } as unknown as Log
     const self = { node, hostId: 'a', name: 'n1' }
     await (await openRecorder({ path, size: 1e6, keep: 4, self, log }))?.close()
-    expect(said).toEqual([expect.stringMatching(/has stopped: .*Unknown/)])
+    expect(said).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
   })
 })
 

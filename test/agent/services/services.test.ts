@@ -218,7 +218,7 @@ test('a file of services that cannot be read is named', () => {
   mkdirSync(join(directory, 'services.json'))
   kept.read()
   rmSync(directory, { recursive: true })
-  expect(warnings).toEqual([expect.stringContaining('services.json cannot be read')])
+  expect(warnings).toEqual([expect.stringContaining('services.json: EISDIR')])
 })
 
 test.each(['draining', 'failing'] as const)(
