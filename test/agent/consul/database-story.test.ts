@@ -41,6 +41,8 @@ test.each([
 test('an unknown name is answered with those that there are', async () => {
   expect(await databaseStory('shops', sources)).toMatchObject({
     status: 404,
-    body: { error: { next: expect.stringContaining(' /bare, old, shop, staging/bank, staging/shop.') } },
+    body: {
+      error: { next: expect.stringContaining(' /bare, old, shop, staging/bank, staging/shop.') },
+    },
   })
 })

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { isIP } from 'node:net'
 import type { Findings } from '../../../src/agent/health/own-findings.js'
-import { AddressFamilyCheck } from '../../../src/agent/net/address-family.js'
+import { AddressFamilyCheck } from '../../../src/agent/health/address-family.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
 import { ownAddress } from '../../../src/agent/net/own-address.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'

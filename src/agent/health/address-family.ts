@@ -6,7 +6,7 @@ import { createFinding } from '../../cluster/reports/finding.js'
 import type { Address } from '../../base/machine.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
-import type { Findings } from '../health/own-findings.js'
+import type { Findings } from './own-findings.js'
 
 interface Dependencies {
   /** The address that this agent advertises. */
