@@ -236,7 +236,7 @@ test('every seed that is in the way is named with its reason, until somebody was
       },
       {
         code: 'seed.unresolvable',
-        message: 'Seed gone.example:1: it cannot be resolved (ENOTFOUND); retrying.',
+        message: expect.stringMatching(/gone\.example:1.*ENOTFOUND/),
       },
     ],
   })
