@@ -54,8 +54,10 @@ export function isLossNoted(directory: string): boolean {
 }
 
 /**
- * Stores that this node does not vote on the ring any more, nor on locks in the seat that its record shows, and deletes the
- * note. The only member of a ring goes on voting: it has promised nothing to others, and nobody could take its place.
+ * Stores that this node has stopped voting on the ring and on locks, and deletes the marker file.
+ * That holds even if its record does not make it a lock voter, because a lost record may have.
+ * The only member of a ring goes on voting: it has promised nothing to others, and nobody could
+ * take its place.
  *
  * @param witness knows the other members also where the state has lost them
  * @returns the ring as the disk has it now
@@ -69,21 +71,20 @@ export async function muteAfterLoss(
 ): Promise<RestoredRing> {
   const { members = [] } = ring.record?.record ?? {}
   const hasOthers = members.some((each) => each.hostId !== hostId) || !!witness?.others?.length
-  const left = hasOthers ? muted(ring, hostId) : ring
+  const left = hasOthers ? muted(ring) : ring
   if (hasOthers) await database.write(entriesOf(left))
   await rm(join(directory, NAME))
   return left
 }
 
-function muted(ring: RestoredRing, hostId: HostId | undefined): RestoredRing {
-  const { since = 0, voters = [], before = [] } = ring.record?.record.locks ?? {}
-  const isSeated = [...voters, ...before].some((each) => each === hostId)
-  const status = { ...ring.locks.status, ...(isSeated && { since, votes: true, muted: true }) }
+function muted(ring: RestoredRing): RestoredRing {
+  const since = ring.record?.record.locks?.since ?? 0
+  const status = { ...ring.locks.status, since, votes: true, muted: true }
   return { ...ring, muted: true, locks: { ...ring.locks, status } }
 }
 
 function entriesOf({ locks }: RestoredRing): StateEntry[] {
   const [key, bytes] = statusWrite(locks.status)
   const muting = { key: ringKeys.muted, bytes: encodeUtf8(STATE_LOST.what) }
-  return locks.status.muted ? [muting, { key, bytes }] : [muting]
+  return [muting, { key, bytes }]
 }

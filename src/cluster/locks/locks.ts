@@ -52,7 +52,7 @@ export interface LastWord {
 export interface LockStanding {
   /** Whether the node is a lock voter and answers. */
   readonly votes: boolean
-  /** Whether its disk was found to be stale. It then votes only in a later configuration. */
+  /** Whether it is a lock voter with a stale disk. It then votes only in a later configuration. */
   readonly muted: boolean
 }
 
@@ -147,7 +147,9 @@ export class Locks {
   }
 
   get standing(): LockStanding {
-    return { votes: this.voter.votes, muted: this.voter.muted }
+    const { voters = [], before = [] } = this.seats ?? {}
+    const isAcceptor = voters.includes(this.self) || before.includes(this.self)
+    return { votes: this.voter.votes, muted: isAcceptor && this.voter.muted }
   }
 
   /** The agent has a new generation, after a start or once it was declared dead. */

@@ -828,11 +828,11 @@ export class Voter {
 
   /** Whether nothing that the stale disk has lost matters in this configuration or a later one. */
   private mayUnmute(seats: LockVoters): boolean {
-    const { since, began, voters, before } = seats
+    const { since, began, resets, voters, before } = seats
     if (before.includes(this.self)) return false
     // The only acceptor after a recovery has nobody to ask. It waits until all leases have expired.
     const isAlone = began === since && voters.every((host) => host === this.self)
-    return (isAlone && since > this.status.since) || this.probe.isUntouched(seats)
+    return (isAlone && resets > this.status.resets) || this.probe.isUntouched(seats)
   }
 
   private unmute(): void {

@@ -1,0 +1,51 @@
+/** A state database that has lost writes may also have lost the record that made it a lock voter. */
+import { expect, test } from '@jest/globals'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { muteAfterLoss, noteLoss } from '../../../src/agent/disk/lost-state.js'
+import type { Database, StateEntry } from '../../../src/agent/disk/store.js'
+import type { Witness } from '../../../src/agent/disk/witness.js'
+import { NOTHING_RESTORED } from '../../../src/cluster/durable-ring.js'
+import { Stage } from '../../cluster/locks/stage.js'
+
+/** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */
+async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
+  const directory = mkdtempSync(join(tmpdir(), 'murmur-lost-'))
+  const disk = new Map<string, Uint8Array>()
+  const write = (entries: readonly StateEntry[]): Promise<void> => {
+    for (const { key, bytes } of entries) if (bytes !== null) disk.set(key, bytes)
+    return Promise.resolve()
+  }
+  const witness = { others: ['another member'] } as unknown as Witness
+  await noteLoss(directory, '000003.log')
+  await muteAfterLoss(directory, { write } as Database, NOTHING_RESTORED, hostId, witness)
+  rmSync(directory, { recursive: true })
+  return disk
+}
+
+test('after a loss of state, a node stays out of a configuration that it learns again', async () => {
+  const stage = new Stage(4, 1)
+  const { world } = stage
+  world.committees.change(world.idsOf(['n1', 'n2', 'n3']))
+  world.learnAll()
+  world.run(1000)
+  const standing = () => stage.host('n2').node?.locks.standing
+  expect(standing()).toEqual({ votes: true, muted: false })
+  stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
+  world.run(10_000)
+  expect(standing()).toEqual({ votes: false, muted: true })
+})
+
+test('after a loss of state, a node that was no lock voter can become one', async () => {
+  const stage = new Stage(4, 1)
+  const { world } = stage
+  const standing = () => stage.host('n2').node?.locks.standing
+  stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
+  expect(standing()).toEqual({ votes: false, muted: false })
+  world.run(1000)
+  world.committees.change(world.idsOf(['n1', 'n2', 'n3']))
+  world.learnAll()
+  world.run(10_000)
+  expect(standing()).toEqual({ votes: true, muted: false })
+})
