@@ -121,6 +121,9 @@ test.each([
   world.start(voter, world.seedsOf(voter))
   // Where it alone had the locks, they begin anew, once no lease of earlier ones can last.
   expect(passOn(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
+  settle(world, hosts, isSeated, 10_000)
+  const votes = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
+  expect(world.until(() => votes() === (count === 2 ? 1 : 3), 10_000)).toBeDefined()
   const isMuted = hosts.some(({ node }) => node?.lockStanding?.muted === true)
   const { voters, before: copied, resets } = known(voter.node?.record?.record.locks, 'the voters')
   expect([isMuted, voters.length, copied, resets]).toEqual([
