@@ -21,6 +21,7 @@ import { SIZES, type Size } from './draw-size.js'
 import { drawAilment, drawTrouble } from './draw-trouble.js'
 import { drawWishes, wishStoryOf } from './draw-wishes.js'
 import type { RingAct, OperatorRequest, RingScenario, RingStep } from './ring-scenario.js'
+import { drawRevisions, pickRevisionStory } from './draw-revisions.js'
 
 const NODES = 9
 /** In one run of so many the operator does what the doctor says. */
@@ -83,6 +84,8 @@ export function drawRing(seed: number): RingScenario {
   const story = wishStoryOf(random.fork('wishes'))
   if (story !== undefined) return drawWishes(seed, story)
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
+  const revision = pickRevisionStory(random.fork('revisions'))
+  if (revision !== undefined) return drawRevisions(seed, revision)
   const size = random.pick(SIZES)
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)

@@ -38,6 +38,7 @@ import { Rulings } from './rulings.js'
 import { StoreClaims } from './store-claims.js'
 import { WorkBudget } from './work.js'
 import { Wishes, type Complaint } from './wishes.js'
+import { RequestOrder } from './request-order.js'
 
 /** Violations kept of one run. The first one matters most, because later ones may be its consequences. */
 const VIOLATIONS_MAX = 20
@@ -72,6 +73,7 @@ export class RingChecks implements ClientCounter, Replicas {
   private readonly removals = new RemovalChecks()
   private readonly knownMisses = new KnownMisses()
   private readonly wishes = new Wishes()
+  private readonly requestOrder = new RequestOrder(this.excuses)
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   /** Whether no operator intervenes, see `Policies`. */
@@ -155,7 +157,7 @@ export class RingChecks implements ClientCounter, Replicas {
   told(host: VirtualHost, event: NodeEvent): void {
     const counted = COUNTED[event.kind]
     if (counted !== undefined) this.counts[counted]++
-    if (event.kind === 'ring.withdrawn') this.wishes.withdrawn(host, event.wish, event.reason)
+    if (event.kind === 'ring.withdrawn') this.wishes.withdrawn(host, event.wish, event.code)
     if (event.kind === 'ring.refused') this.wishes.refused(host)
     if (event.kind === 'ring.refused') this.policies.noteRejection(host)
     if (event.kind === 'ring.decommissioned') this.released.add(host.hostId)
@@ -199,6 +201,7 @@ export class RingChecks implements ClientCounter, Replicas {
     const intent = host.node?.ringView().own.find((own) => own.id === id)
     if (intent === undefined) return
     this.wishes.asked(host, intent)
+    this.requestOrder.submitted(intent, this.now())
     // To cancel the intent makes another one, which is expected as well.
     this.watch.intended(cancelOfRequest(intent).id)
     if (givenUpBy(intent.wish).length > 0) this.removals.intended(host, intent)
@@ -374,7 +377,14 @@ export class RingChecks implements ClientCounter, Replicas {
   /** Checks, when all agree, that operators have what they asked for. */
   lookAtWishes(): void {
     const { newest } = this
-    if (newest !== undefined) this.complain(this.wishes.problems(newest, this.hosts()))
+    if (newest === undefined) return
+    this.complain(this.wishes.problems(newest, this.hosts()))
+    this.reportOrder(this.requestOrder.checkEnd(newest))
+  }
+
+  private reportOrder(violations: readonly string[]): void {
+    const [host] = this.hosts()
+    if (host !== undefined) for (const what of violations) this.broken('request order', host, what)
   }
 
   private complain(about: readonly Complaint[]): void {
@@ -468,6 +478,7 @@ export class RingChecks implements ClientCounter, Replicas {
     this.handOver(held.record, parent.record)
     this.policies.checkRemovals(parent.record, held.record, this.now())
     if (this.isUnattended) this.policies.checkJoins(held.record)
+    this.reportOrder(this.requestOrder.checkRecord(parent.record, held.record, this.hosts()))
     return this.removals.problems(parent, held)
   }
 

@@ -86,6 +86,7 @@ export type RingCheck =
   | 'policies'
   | 'progress'
   | 'repair'
+  | 'request order'
   | 'rot'
   | 'rule cache'
   | 'sayings'

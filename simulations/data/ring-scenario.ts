@@ -11,12 +11,18 @@ import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './row-faults.js'
 import type { EngineLimits } from './virtual-storage.js'
 
+/** A replication factor for one datacenter, or without `dc` for each. */
+interface Replicas {
+  readonly copies: number
+  readonly dc?: string
+}
+
 /** A request of an operator to a node. Nodes are given by name. */
 export type OperatorRequest =
-  | { readonly kind: 'create'; readonly keyspace: string; readonly copies: number }
+  | ({ readonly kind: 'create'; readonly keyspace: string } & Replicas)
   | { readonly kind: 'drop keyspace'; readonly keyspace: string }
-  /** Changes the number of copies in each datacenter, for the keyspace that clients use. */
-  | { readonly kind: 'alter'; readonly copies: number }
+  /** Changes the replication of a keyspace, by default of the one that clients use. */
+  | ({ readonly kind: 'alter'; readonly keyspace?: string } & Replicas)
   | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
   | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
   | { readonly kind: 'rebalance' }
@@ -182,9 +188,14 @@ export function perform(
 function wishOf(world: World, request: OperatorRequest, by: string): RingChange | undefined {
   switch (request.kind) {
     case 'create':
-      return createWish(world, request.keyspace, request.copies)
-    case 'alter':
-      return { kind: 'alter', name: KEYSPACE, replication: inEach(world, request.copies) }
+    case 'alter': {
+      const { kind, keyspace: name = KEYSPACE, copies, dc } = request
+      return {
+        kind,
+        name,
+        replication: dc === undefined ? inEach(world, copies) : network({ [dc]: copies }),
+      }
+    }
     case 'drop keyspace':
       return { kind: 'drop', name: request.keyspace }
     case 'decommission':

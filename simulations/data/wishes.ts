@@ -7,6 +7,7 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Intent } from '../../src/cluster/intent.js'
 import { majority, memberOf, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../host.js'
+import type { EndCode } from '../../src/cluster/changes/request-texts.js'
 
 /** A value that an operator gives to a setting, and since when a majority of the voters could have agreed on it. */
 interface Setting {
@@ -41,8 +42,8 @@ export class Wishes {
   }
 
   /** A host has given up a wish of its own. */
-  withdrawn(host: VirtualHost, wish: string, reason: string): void {
-    if (wish === 'join' && reason.includes('cancelled')) this.cancelled.set(host, host.life)
+  withdrawn(host: VirtualHost, wish: string, code: EndCode): void {
+    if (wish === 'join' && code.startsWith('cancel')) this.cancelled.set(host, host.life)
     this.refused(host)
   }
 

@@ -7,11 +7,12 @@ import { listed } from './scenario-shape.js'
 const yes = v.boolean('must be true or false')
 const YEAR = 365 * 86_400_000
 const copies = whole(1, 16)
+const dc = v.exactOptional(name)
 
 const requests = [
-  v.strictObject({ kind: v.literal('create'), keyspace: name, copies }),
+  v.strictObject({ kind: v.literal('create'), keyspace: name, copies, dc }),
   v.strictObject({ kind: v.literal('drop keyspace'), keyspace: name }),
-  v.strictObject({ kind: v.literal('alter'), copies }),
+  v.strictObject({ kind: v.literal('alter'), keyspace: v.exactOptional(name), copies, dc }),
   v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(yes, false) }),
   v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(yes, false) }),
   v.strictObject({ kind: v.literal('rebalance') }),

@@ -141,7 +141,16 @@ const moves = v.looseObject({
   moves: v.array(move),
   intents: v.array(intent),
   /** Requests of this agent that ended without a decision in the last hour. */
-  ended: v.optional(v.array(v.looseObject({ id: v.string(), why: v.string(), at: v.string() }))),
+  ended: v.optional(
+    v.array(
+      v.looseObject({
+        id: v.string(),
+        code: v.optional(v.string()),
+        why: v.string(),
+        at: v.string(),
+      }),
+    ),
+  ),
   /** What the asked node has to copy. */
   mine: v.optional(v.array(copy)),
   drop: v.optional(v.nullable(drop)),

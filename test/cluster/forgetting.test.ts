@@ -223,8 +223,11 @@ describe('a decommission that was turned back for a removal is asked for again',
     const later = agent(moving, storedBy(tasks()), [n4])
     later.learn(decide(moving, cancelOfMove(leave.id)))
     expect(later.asked()).toEqual([])
-    const reason = expect.stringMatching(/^remove n4 waited .* n4 is up again, and stays$/)
-    const event = { kind: 'ring.withdrawn', reason }
+    const event = {
+      kind: 'ring.withdrawn',
+      code: 'rolled-back-node-up',
+      reason: expect.stringContaining('n4'),
+    }
     expect(later.tasks()).toContainEqual({ kind: 'event', event: expect.objectContaining(event) })
   })
 
@@ -262,7 +265,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
       outbox
         .drain()
         .flatMap((task) =>
-          task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.reason] : [],
+          task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.code] : [],
         )
     return { intent, learn, told, isPending: () => requests.mine.length > 0 }
   }
@@ -273,16 +276,14 @@ describe('an intent that waits while more than 256 others are decided', () => {
     learn(last)
     expect([isPending(), told()]).toEqual([true, []])
     learn(busy(last, 1))
-    const reason =
-      'leave n4 waited while more than 256 others were decided, and is void; ask again if it is still wanted'
+    const reason = 'expired'
     expect([isPending(), told()]).toEqual([false, [reason]])
   })
 
   test('may have been decided in the records that its agent has missed', () => {
     const { intent, learn, told } = asked(leave)
     const left = decide(ring, intent)
-    const reason =
-      'the ring does not remember whether it has decided this: leave n4; ask again if it has not come true'
+    const reason = 'outcome-unknown'
     learn(busy(left, 2 * SETTLED_MAX))
     // The movement is still there: it was decided.
     expect(told()).toEqual([])
@@ -309,7 +310,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
     const begun = decide(ring, moving.intent)
     late.learn(begun)
     late.learn(busy(begun, SETTLED_MAX))
-    expect(late.told()).toEqual([expect.stringMatching(/^cancel \w+ waited .* ask again/)])
+    expect(late.told()).toEqual(['expired'])
   })
 })
 

@@ -118,9 +118,7 @@ test('a movement that voters turned back does not outdate what the operator aske
   requests.add(second, 0)
   requests.settle(next(moving, cancelOfMove(first.id)).record, 0)
   expect(requests.mine).toEqual([second])
-  expect(requests.ended.map(({ why }) => why)).toEqual([
-    'alter shop waited for a node that is being removed, and was turned back; the later request for another value stays',
-  ])
+  expect(requests.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
 })
 
 test('a movement that voters undo is not asked for again if an operator cancels it too', () => {
@@ -138,7 +136,7 @@ test('a movement that voters undo is not asked for again if an operator cancels 
   expect(requests.mine).toEqual([])
   requests.settle(finished(told).record, 0)
   expect(requests.mine).toEqual([])
-  expect(requests.ended.map(({ why }) => why)).toEqual(['alter shop was cancelled'])
+  expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
 
 test('a movement is undone that began while its agent cancelled the request', () => {
@@ -201,8 +199,8 @@ test('unless its operator has asked for another value since', () => {
 })
 
 test.each([
-  ['waits', [], ['was cancelled']],
-  ['is decided with it', [1], ['was cancelled', 'was decided before all had heard']],
+  ['waits', [], ['cancelled']],
+  ['is decided with it', [1], ['cancelled', 'cancel-too-late']],
 ])('no setting is taken back over the value of another agent that %s', (_, decided, said) => {
   const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
   const [mine, theirs] = [setting('10800'), intentOf(idOf('n2'), 2, 2, wish)]
@@ -215,9 +213,7 @@ test.each([
   requests.cancel(mine.id, shop.record, 0)
   requests.settle(next(shop, mine, ...decided.map(() => theirs)).record, 0)
   expect(requests.mine).toEqual([])
-  expect(requests.ended.map(({ why }) => why)).toEqual(
-    said.map((it) => expect.stringContaining(it)),
-  )
+  expect(requests.ended.map(({ code }) => code)).toEqual(said)
 })
 
 /** The agent that made a request, as gossip shows it. */
@@ -243,10 +239,7 @@ test('what cannot be taken back is said to be decided', () => {
   requests.pending(shop.record, 0)
   requests.cancel(drop.id, shop.record, 0)
   requests.settle(next(shop, drop).record, 0)
-  expect(requests.ended.map(({ why }) => why)).toEqual([
-    'drop shop was cancelled',
-    'drop shop was decided before all had heard that it was cancelled',
-  ])
+  expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
 test('the cancel of a movement that has ended needs no decision', () => {

@@ -87,8 +87,8 @@ describe('a removal that waits for a majority', () => {
     expect(hosts.flatMap((host) => ringOf(host).intents)).toEqual([])
     expect(hosts.some((host) => ringOf(host).frozen)).toBe(false)
     const told = tales(world, 'ring.withdrawn').map(({ by, event }) => ({ by, event }))
-    const reason = expect.stringContaining('n5 is up')
-    expect(told).toMatchObject([{ by: 'n1', event: { wish: 'remove', reason } }])
+    const code = 'node-up'
+    expect(told).toMatchObject([{ by: 'n1', event: { wish: 'remove', code } }])
     world.crash(n5)
     world.run(30_000)
     start(world, [n5])
@@ -136,8 +136,8 @@ describe('a removal that waits for a majority', () => {
     world.run(30_000)
     expect(membersIn(recordOf(n1))).toEqual(ALL)
     const told = tales(world, 'ring.withdrawn').map(({ by, event }) => ({ by, event }))
-    const reason = expect.stringContaining('restarted before it was decided: remove n5')
-    expect(told).toMatchObject([{ by: 'n1', event: { wish: 'remove', reason } }])
+    const code = 'agent-restarted'
+    expect(told).toMatchObject([{ by: 'n1', event: { wish: 'remove', code } }])
   })
 })
 
@@ -165,8 +165,8 @@ describe('a node that stays up is not given up at its next restart', () => {
     world.run(5000)
     remove(world, nth(hosts, 0), n5)
     restarted(found, n5)
-    const reason = `${name} is up, so this is over: remove ${name}`
-    expect(tales(found.world, 'ring.withdrawn')).toMatchObject([{ by: 'n1', event: { reason } }])
+    const code = 'node-up'
+    expect(tales(found.world, 'ring.withdrawn')).toMatchObject([{ by: 'n1', event: { code } }])
   })
 
   test('by a successor that hears of the ring only once it is back', () => {
@@ -180,7 +180,7 @@ describe('a node that stays up is not given up at its next restart', () => {
     world.run(3000)
     start(world, away)
     restarted(found, nth(hosts, 1))
-    const reason = 'n2 is up, so this is over: replace n2 by n4'
-    expect(tales(world, 'ring.withdrawn')).toMatchObject([{ by: 'n4', event: { reason } }])
+    const code = 'node-up'
+    expect(tales(world, 'ring.withdrawn')).toMatchObject([{ by: 'n4', event: { code } }])
   })
 })

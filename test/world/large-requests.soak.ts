@@ -24,5 +24,5 @@ test('requests that wait are given other values only as long as the disk has roo
     for (let i = 0; i < OWN_MAX; i++)
       intend(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
   const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
-  expect(new Set(refused)).toEqual(new Set(['too many intents of this node are pending']))
+  expect(new Set(refused)).toEqual(new Set(['this agent has too many pending change requests']))
 })

@@ -121,16 +121,14 @@ const stories: Readonly<Record<string, Story>> = {
     before: without(3),
     then: { told: restart(2, 3, 4) },
     states: ['asked', 'stored', 'told', 'over'],
-    told: ['n5 is up, so this is over: remove n5'],
+    told: ['node-up'],
   },
   'a removal ends with its agent': {
     change: removal,
     before: without(3),
     then: { told: restart(0) },
     states: ['asked', 'stored', 'told', 'over'],
-    told: [
-      'this agent was restarted before it was decided: remove n5; ask again if it is still wanted',
-    ],
+    told: ['agent-restarted'],
   },
   'another request outlives its agent': {
     change: () => setting,
@@ -138,12 +136,12 @@ const stories: Readonly<Record<string, Story>> = {
     then: { told: restart(0, 2, 3, 4) },
     states: ['asked', 'stored', 'told', 'done'],
   },
-  'a cancel at the same agent ends it at once': {
+  'a cancel at the same agent withdraws it at once, and is reported once a record confirms it': {
     change: () => setting,
     before: without(3),
-    then: { told: cancelAt(0) },
+    then: { told: cancelAt(0), over: restart(2, 3, 4) },
     states: ['asked', 'stored', 'told', 'over'],
-    told: ['configure app.schema was cancelled'],
+    told: ['cancelled'],
   },
   'a cancel at another agent ends it with the next record': {
     change: () => setting,
@@ -155,7 +153,7 @@ const stories: Readonly<Record<string, Story>> = {
       },
     },
     states: ['asked', 'stored', 'told', 'taken back', 'over'],
-    told: ['configure app.schema was cancelled'],
+    told: ['cancelled'],
   },
   'a movement is cancelled': {
     change: leave,
@@ -172,9 +170,7 @@ const stories: Readonly<Record<string, Story>> = {
       },
     },
     states: ['asked', 'stored', 'told', 'prepare', 'cancelled'],
-    told: [
-      'leave n4 waited for a node that is being removed, and was turned back; it is asked for again',
-    ],
+    told: ['rolled-back-resubmitted'],
   },
 }
 
@@ -199,9 +195,9 @@ test.each(Object.entries(stories))('%s', (_, { change, before, then = {}, states
     return ['done', 'void', 'refused', 'cancelled', 'over'].includes(state)
   }
   world.until(hasEnded, 40_000, 1)
-  world.run(1000)
+  world.run(then['over'] === undefined ? 1000 : 10_000)
   expect(passed).toEqual(states)
-  const reasons = tales(world, 'ring.withdrawn', since).map(({ event }) => event.reason)
+  const reasons = tales(world, 'ring.withdrawn', since).map(({ event }) => event.code)
   expect(reasons).toEqual(told)
 })
 
@@ -214,7 +210,7 @@ test(`of ${OWN_MAX} requests that wait at one agent others hear, and further one
   for (let i = 0; i <= OWN_MAX; i++)
     intend(world, n1, { kind: 'configure', name: `app.n${i}`, value: 'x' })
   const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
-  expect(refused).toEqual(['too many intents of this node are pending'])
+  expect(refused).toEqual(['this agent has too many pending change requests'])
   const [first] = ringOf(n1).own
   intend(world, n1, { kind: 'cancel', move: known(first, 'a request').id })
   expect(ringOf(n1).own).toHaveLength(OWN_MAX - 1)
@@ -262,7 +258,7 @@ test('a replication that waits is set back at another agent, and stays as it was
 })
 
 test('a replication is set back while the voters decide on its change, and stays as it was', () => {
-  const { world, hosts } = founded(4, { seed: 1, keepsData: true })
+  const { world, hosts } = founded(4, { seed: 2, keepsData: true })
   keyspace(world, hosts, 2)
   const n1 = nth(hosts, 0)
   intend(world, n1, { kind: 'alter', ...copies(3) })

@@ -169,7 +169,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
         by: 'n1',
         event: {
           wish: 'leave',
-          reason: expect.stringMatching(/waited for a node .* it is asked for again/),
+          code: 'rolled-back-resubmitted',
         },
       })
     },

@@ -100,7 +100,10 @@ export const events = {
   'ring.configured': { level: 'info', details: ({ epoch, names }) => ({ epoch, names }) },
   'ring.proposed': { level: 'debug', details: ({ epoch, round, why }) => ({ epoch, round, why }) },
   'ring.intended': { level: 'info', details: ({ id, wish }) => ({ intent: id, wish }) },
-  'ring.withdrawn': { level: 'warn', details: (said) => ({ wish: said.wish, ...refused(said) }) },
+  'ring.withdrawn': {
+    level: 'warn',
+    details: (said) => ({ wish: said.wish, code: said.code, ...refused(said) }),
+  },
   'ring.refused': { level: 'error', details: (said) => ({ wish: said.wish, ...refused(said) }) },
   'ring.lost': { level: 'debug', details: ({ epoch, reason }) => ({ epoch, reason }) },
   'ring.frozen': {

@@ -4,10 +4,14 @@
  *     asked -> stored -> told -> decided               a record has it: done, void or refused
  *                           \--> moves -> ended        its ranges are copied first; done, or cancelled
  *                                    \--> turned back  by voters, for a removal: the agent asks again
- *     asked, stored, told -------------> over          without a decision: ENDS has the reasons
+ *     asked, stored, told -------------> over          without a decision: see `EndCode`
  *
  * The disk has a request before others hear of it: what they may decide is never forgotten. It stays there while its
- * ranges move, since only its agent can ask again.
+ * ranges move, so that its agent can resubmit it after a rollback. The ring voters store it for that
+ * time too, and resubmit it if its agent is down, which may be the very node that is being removed.
+ *
+ * A request that a later one has superseded is rejected by the planner (`plan/supersession.ts`).
+ * Below feature level 5 its agent withdraws it, and voters cancel it (`observed-decisions.ts`).
  *
  * A request to remove or replace a node ends when that node is up again, or stays up; otherwise it would remove the node at
  * its next ordinary restart. It ends with its agent too, which may miss the return of the node.
@@ -20,6 +24,7 @@ import { settingsIn } from '../cluster-settings.js'
 import { ringKeys } from '../durable-ring.js'
 import {
   ANY_EPOCH,
+  describeChange,
   givenUpBy,
   HOSTS_MAX,
   intentOf,
@@ -28,7 +33,6 @@ import {
   newcomerIn,
   NOBODY_ASKED,
   OWN_MAX,
-  sayChange,
   type Intent,
   type RingChange,
 } from '../intent.js'
@@ -38,36 +42,13 @@ import { hasFeature } from '../record/features.js'
 import { BYTES_MAX } from '../record/fields.js'
 import { heldNamedNow, namedNow } from '../record/named-now.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
-import { memberOf, nameIn, SETTLED_MAX, type Move, type RingRecord } from '../record/record.js'
+import { isVoter, memberOf, nameIn, type Move, type RingRecord } from '../record/record.js'
 import { INTENTS_FACT } from '../ring-fact.js'
 import { type RingOutbox, StoredFact } from '../ring-outbox.js'
 import { meaningOf, preview } from './preview.js'
-
-/** Where a request stands that has not ended, with what people are told of it until a voter has judged it. */
-export const STATES = {
-  asked: 'its agent has not stored it yet',
-  stored: 'its agent has no room to tell of it beside its other requests',
-  told: 'it was asked for just now',
-  moves: 'its ranges move',
-  turned: 'its movement is undone for a removal',
-} as const
-export type State = keyof typeof STATES
-
-/** Why a request ends without a decision, as its operator is told. */
-const ENDS = {
-  cancelled: (said: string) => `${said} was cancelled`,
-  late: (said: string) => `${said} was decided before all had heard that it was cancelled`,
-  outdated: (said: string) => `${said} was asked for again, with another value`,
-  up: (said: string, who: string) => `${who} is up, so this is over: ${said}`,
-  restarted: (said: string) =>
-    `this agent was restarted before it was decided: ${said}; ask again if it is still wanted`,
-  void: (said: string) =>
-    `${said} waited while more than ${SETTLED_MAX} others were decided, and is void; ask again if it is still wanted`,
-  forgotten: (said: string) =>
-    `the ring does not remember whether it has decided this: ${said}; ask again if it has not come true`,
-  turnedBack: (said: string, then: string) =>
-    `${said} waited for a node that is being removed, and was turned back${then}`,
-} as const
+import { ObservedDecisions } from './observed-decisions.js'
+import { END_TEXTS, type EndCode, type State } from './request-texts.js'
+import { repeatsMove } from '../plan/supersession.js'
 
 /** What an agent asks for again where voters turned it back. A node that joins or replaces does so by a rule. */
 const ASKED_AGAIN: ReadonlySet<string> = new Set<RingChange['kind']>([
@@ -93,6 +74,7 @@ export interface Standing {
 /** A request of this agent that ended without a decision. */
 export interface EndedRequest {
   readonly id: string
+  readonly code: EndCode
   readonly why: string
   readonly at: Millis
 }
@@ -148,6 +130,9 @@ export class Requests {
   private stages: ReadonlyMap<string, Millis> = new Map()
   /** The record that the requests were last settled with. */
   private record: RingRecord | undefined
+  /** Requests that were cancelled at this agent, until a record confirms it; at most OWN_MAX. */
+  private unconfirmed: readonly Intent[] = []
+  private readonly observed = new ObservedDecisions()
 
   constructor(self: HostId, parts: Parts, restored: readonly Intent[]) {
     this.self = self
@@ -167,8 +152,8 @@ export class Requests {
    */
   request(wish: RingChange, current: EncodedRecord, time: number, now: Millis): Requested {
     const { record } = current
-    if (!this.hasRoomFor(wish)) return { why: 'too many intents of this node are pending' }
-    if (wish.kind === 'cancel' && this.cancel(wish.move, record, now)) return { intents: [] }
+    if (!this.hasRoomFor(wish)) return { why: 'this agent has too many pending change requests' }
+    if (wish.kind === 'cancel' && this.cancel(wish.move, record, now, time)) return { intents: [] }
     const seen = preview(heldNamedNow(current, this.parts.peers), wish, this.self)
     const rivals = [...this.open, ...this.all].filter((other) => isAboutSame(other.wish, wish))
     // What is so already does not stay so if a pending request changes it. Only a cancel helps against a movement.
@@ -182,7 +167,11 @@ export class Requests {
     if (seen.kind === 'void')
       for (const other of this.all)
         if (this.isTakenBackBy(other, wish, current)) this.cancel(other.id, record, now)
-    const intents = meaningOf(wish, record).map((it) => intentOf(this.self, record.epoch, time, it))
+    // The request is later than the rivals that this agent knows, even if its clock is behind.
+    const stamp = Math.max(time, ...rivals.map((rival) => rival.stamp + 1))
+    const intents = meaningOf(wish, record).map((it) =>
+      intentOf(this.self, record.epoch, stamp, it),
+    )
     for (const intent of intents) this.add(intent, now)
     return { intents }
   }
@@ -218,7 +207,7 @@ export class Requests {
     this.keep([...left, { intent, state: 'asked', since: now }])
     // A ballot may be under way with it. A setting then gets the later value anyway, but a movement has to be undone.
     this.remember(outdated.filter(({ wish }) => wish.kind === 'alter'))
-    for (const other of outdated) this.say(other, 'outdated', now)
+    for (const other of outdated) this.say(other, 'superseded', now)
   }
 
   /** The disk has the requests as they are now: others are told of them. */
@@ -248,21 +237,28 @@ export class Requests {
     this.record = record
     const { open } = this
     const pending = [...this.all, ...open]
+    if (last !== undefined) this.observed.observe(last, record, pending)
     this.remember(pending.filter((intent) => isCancelled(intent, record)))
     const ended: Request[] = []
-    const left = this.own.flatMap((request): readonly Request[] => {
-      const { intent, state } = request
-      // A record may forget that voters turned a movement back before that has ended.
-      const isTurned = state === 'turned' || isTurnedBack(record, intent.id)
-      if (isTurned && pending.some((other) => isForMove(other, intent.id))) this.remember([intent])
-      if (record.moves.some(({ id }) => id === intent.id) && intent.author !== NOBODY_ASKED)
-        return [inState(request, isTurned ? 'turned' : 'moves', now)]
-      if (!isMoving(request) && !isOver(intent, record)) return [request]
-      ended.push(isTurned ? { ...request, state: 'turned' } : request)
-      return []
-    })
+    const left = [...this.own, ...this.findStandbys(record, now)].flatMap(
+      (request): readonly Request[] => {
+        const { intent, state } = request
+        // A record may forget that voters turned a movement back before that has ended.
+        const isTurned = state === 'turned' || isTurnedBack(record, intent.id)
+        if (isTurned && pending.some((other) => isForMove(other, intent.id)))
+          this.remember([intent])
+        if (record.moves.some(({ id }) => id === intent.id) && intent.author !== NOBODY_ASKED)
+          return [inState(request, isTurned ? 'turned' : 'moves', now)]
+        if (!isMoving(request) && !isOver(intent, record)) return [request]
+        ended.push(isTurned ? { ...request, state: 'turned' } : request)
+        return []
+      },
+    )
     if (ended.length > 0 || left.some((request, i) => request !== this.own[i])) this.keep(left)
     for (const request of ended) this.conclude(request, record, last, now)
+    for (const intent of this.unconfirmed)
+      if (isCancelled(intent, record)) this.say(intent, 'cancelled', now)
+    this.unconfirmed = this.unconfirmed.filter((intent) => !isOver(cancelOfRequest(intent), record))
     for (const intent of this.cancelled)
       if (intent.author === this.self || hasId(open, cancelOfRequest(intent)))
         this.undo(intent, record, last, pending, now)
@@ -273,6 +269,15 @@ export class Requests {
         return at === undefined ? [] : [[stageOf(move), at]]
       }),
     )
+  }
+
+  /** The requests of other agents whose movements have just started, which a voter keeps too. */
+  private findStandbys(record: RingRecord, now: Millis): Request[] {
+    if (record.moves.length === 0 || !isVoter(record, this.self)) return []
+    return this.all
+      .filter((intent) => hasId(record.moves, intent) && ASKED_AGAIN.has(intent.wish.kind))
+      .filter((intent) => !isByRule(intent) && this.own.every((own) => own.intent.id !== intent.id))
+      .map((intent) => ({ intent, state: 'moves', since: now }))
   }
 
   /**
@@ -295,7 +300,7 @@ export class Requests {
     if (last === undefined || isDecided(intent, last) || !isDone(id, record)) return
     const rivals = pending.filter((other) => other.id !== id && isOutdated(wish, other.wish))
     const isOverlaid = last.epoch + 1 < record.epoch || rivals.some((it) => isDone(it.id, record))
-    if (wish.kind !== 'configure' || isOverlaid) this.say(intent, 'late', now)
+    if (wish.kind !== 'configure' || isOverlaid) this.say(intent, 'cancel-too-late', now)
     else if (rivals.length === 0)
       this.ask(intentOf(author, record.epoch, stamp, { ...wish, value: valueOf(wish, last) }), now)
   }
@@ -308,30 +313,43 @@ export class Requests {
     now: Millis,
   ): void {
     if (intent.author === NOBODY_ASKED) return
-    if (state === 'turned' && this.cancelled.some(({ id }) => id === intent.id))
-      return this.say(intent, 'cancelled', now)
-    if (state === 'turned')
-      return this.say(intent, 'turnedBack', now, this.askAgain(intent, record, now))
+    if (state === 'turned') return this.handleRollback(intent, record, last, now)
     if (state === 'moves') return
-    if (isCancelled(intent, record)) return this.say(intent, 'cancelled', now)
+    if (isCancelled(intent, record)) return this.sayCancelled(intent, record, now)
     if (isDecided(intent, record) || !wouldBeMissed(intent, record)) return
     // The record still names all that was decided after its horizon. So it can tell what became of a request that was
     // pending under a record from there on, but not where this agent missed more records.
     const isKnown = last !== undefined && last.epoch >= record.horizon && !isOver(intent, last)
-    this.say(intent, isKnown ? 'void' : 'forgotten', now)
+    this.say(intent, isKnown ? 'expired' : 'outcome-unknown', now)
   }
 
-  /** @returns what the operator is told of it */
-  private askAgain({ author, stamp, wish }: Intent, record: RingRecord, now: Millis): string {
-    if (!ASKED_AGAIN.has(wish.kind)) return ''
-    // A node may come back while it is being removed. Asked for again, its removal would wait for the next restart.
-    const back = givenUpBy(wish).find((hostId) => this.parts.peers.isUp(hostId))
-    if (back !== undefined) return `; ${nameIn(this.named, back)} is up again, and stays`
-    // While its ranges moved, the operator may have asked for another value.
-    if (this.open.some((later) => isOutdated(wish, later.wish)))
-      return '; the later request for another value stays'
-    this.ask(intentOf(author, record.epoch, stamp, wish), now)
-    return '; it is asked for again'
+  /** Resubmits a request whose movement the voters have rolled back, if it is still wanted. */
+  private handleRollback(
+    intent: Intent,
+    record: RingRecord,
+    last: RingRecord | undefined,
+    now: Millis,
+  ): void {
+    const { id, author, stamp, wish } = intent
+    const { peers } = this.parts
+    // A voter that missed records may have missed why the request is no longer wanted.
+    const canStandIn = !peers.isPresent(author) && last?.epoch === record.epoch - 1
+    if (author !== this.self && !canStandIn) return
+    if (hasId(this.cancelled, intent)) return this.say(intent, 'cancelled', now)
+    if (!ASKED_AGAIN.has(wish.kind)) return this.say(intent, 'rolled-back', now)
+    // A node may come back while it is being removed. Resubmitted, its removal would wait for the next restart.
+    const up = givenUpBy(wish).find((hostId) => peers.isUp(hostId))
+    if (up !== undefined)
+      return this.say(intent, 'rolled-back-node-up', now, nameIn(this.named, up))
+    const isRevised = this.open.some((later) => isOutdated(wish, later.wish))
+    if (isRevised || this.observed.isSuperseded(intent, record))
+      return this.say(intent, 'rolled-back-superseded', now)
+    // With the epoch of the rollback as its base, every agent forms the same request.
+    const rollback = record.settled.find((each) => each.id === cancelOfMove(id).id)
+    const resubmitted = intentOf(author, rollback?.epoch ?? record.epoch, stamp, wish)
+    if (!isDecided(resubmitted, record) && !isCancelled(resubmitted, record))
+      this.ask(resubmitted, now)
+    this.say(intent, 'rolled-back-resubmitted', now)
   }
 
   private ask(intent: Intent, now: Millis): void {
@@ -345,6 +363,7 @@ export class Requests {
   work(record: RingRecord, blocked: readonly Blocked[], now: Millis): void {
     this.record = record
     this.resume(record, now)
+    this.endSuperseded(record, now)
     const missed = new Set<string>()
     for (const intent of this.open) {
       const { id, author, wish } = intent
@@ -354,17 +373,34 @@ export class Requests {
       const up = hostIds.find((hostId) => this.parts.peers.isUp(hostId))
       if (this.cancelled.some((other) => other.id === id)) {
         this.withdraw(id)
-        this.say(intent, 'cancelled', now)
+        this.sayCancelled(intent, record, now)
       } else if (up === undefined) {
         if (hostIds.length > 0) missed.add(id)
       } else if (this.missed.has(id) || now - this.heardAt(id) >= NOTICED) {
         this.staying.add(up)
         this.withdraw(id)
-        this.say(intent, 'up', now, nameIn(this.named, up))
+        this.say(intent, 'node-up', now, nameIn(this.named, up))
       }
     }
     this.missed = missed
     this.unite(record, blocked, now)
+  }
+
+  /**
+   * Ends the stale requests that the planner of a ring below level 5 would apply. A voter cancels
+   * those of other agents, which agents of released versions honour too.
+   */
+  private endSuperseded(record: RingRecord, now: Millis): void {
+    for (const intent of this.pending(record, now)) {
+      if (!this.observed.needsWithdrawal(intent, record)) continue
+      this.remember([intent])
+      if (intent.author !== this.self && isVoter(record, this.self))
+        this.add(cancelOfRequest(intent), now)
+    }
+  }
+
+  private sayCancelled(intent: Intent, record: RingRecord, now: Millis): void {
+    this.say(intent, this.observed.isSuperseded(intent, record) ? 'superseded' : 'cancelled', now)
   }
 
   /** Whether a node turned out to be up when this agent wanted to replace it. */
@@ -382,7 +418,7 @@ export class Requests {
     this.restored = []
     const state = 'asked'
     this.keep([...left.map((intent) => ({ intent, state, since: now }) as const), ...this.own])
-    for (const intent of ended) if (!isByRule(intent)) this.say(intent, 'restarted', now)
+    for (const intent of ended) if (!isByRule(intent)) this.say(intent, 'agent-restarted', now)
     // The last life may have ended between the write of this record and of what follows from it.
     this.settle(record, now)
   }
@@ -403,11 +439,12 @@ export class Requests {
   }
 
   /**
-   * An operator cancels a request: one of this agent ends at once, that of another agent with the next record.
+   * An operator cancels a request. One that no other agent knows ends at once, any other with the next record.
    *
+   * @param time the wall clock, as for `request`
    * @returns whether such a request is pending
    */
-  cancel(id: string, record: RingRecord, now: Millis): boolean {
+  cancel(id: string, record: RingRecord, now: Millis, time = 0): boolean {
     const intent = this.all.find((each) => each.id === id)
     const move = record.moves.find((each) => each.id === id)
     const removed = move?.kind === 'remove' ? move.nodes : []
@@ -415,16 +452,29 @@ export class Requests {
       for (const hostId of intent === undefined ? removed : givenUpBy(intent.wish))
         this.keepMember(hostId, record, now)
     if (intent === undefined) {
+      // A repetition that is queued behind the movement would start it again.
+      for (const other of this.all)
+        if (move !== undefined && !isByRule(other) && repeatsMove(other.wish, move, record))
+          this.cancel(other.id, record, now)
       // Its agent hears by this that it is not to ask again for what the voters undo.
       const isTurned = move?.stage === 'back' && isTurnedBack(record, id)
       if (isTurned)
-        this.add(intentOf(this.self, record.epoch, 0, { kind: 'cancel', move: id }), now)
+        this.add(intentOf(this.self, record.epoch, time, { kind: 'cancel', move: id }), now)
       return isTurned
     }
     this.remember([intent])
-    if (intent.author === this.self && this.withdraw(id)) this.say(intent, 'cancelled', now)
+    // Other agents that know the request may apply it while this one is cut off without noticing.
+    const isKnownElsewhere = intent.author !== this.self || this.isGossiped(intent)
+    const isWithdrawn = intent.author === this.self && this.withdraw(id)
+    if (isWithdrawn && !isKnownElsewhere) this.say(intent, 'cancelled', now)
     else this.add(cancelOfRequest(intent), now)
+    if (isWithdrawn && isKnownElsewhere) this.unconfirmed = [...this.unconfirmed, intent]
     return true
+  }
+
+  private isGossiped(intent: Intent): boolean {
+    const wishers = [...this.parts.peers.wishers()]
+    return hasId(this.fact.told, intent) || wishers.some(({ intents }) => hasId(intents, intent))
   }
 
   private remember(cancelled: readonly Intent[]): void {
@@ -465,10 +515,10 @@ export class Requests {
     return this.record && namedNow(this.record, this.parts.peers)
   }
 
-  private say({ id, wish }: Intent, end: keyof typeof ENDS, at: Millis, more = ''): void {
-    const why = ENDS[end](sayChange(wish, this.named), more)
-    this.ended = [...this.ended, { id, why, at }].slice(-ENDED_KEPT)
-    this.parts.outbox.event({ kind: 'ring.withdrawn', wish: wish.kind, reason: why })
+  private say({ id, wish }: Intent, code: EndCode, at: Millis, node = ''): void {
+    const why = END_TEXTS[code](describeChange(wish, this.named), node)
+    this.ended = [...this.ended, { id, code, why, at }].slice(-ENDED_KEPT)
+    this.parts.outbox.event({ kind: 'ring.withdrawn', wish: wish.kind, code, reason: why })
   }
 
   // ---- What is pending ----
@@ -529,11 +579,12 @@ export class Requests {
     return this.heard.get(id) ?? Infinity
   }
 
-  /** Whether a request is cancelled, by the record or by a cancel that a proposer may not know yet. */
+  /** Whether a request is cancelled or stale, which a proposer may not know yet. */
   isTakenBack(intent: Intent, record: RingRecord): boolean {
     const { id } = cancelOfRequest(intent)
     const isIt = (other: Intent): boolean => other.id === id
     if (isOver(intent, record) || this.open.some(isIt)) return true
+    if (this.observed.needsWithdrawal(intent, record)) return true
     return [...this.parts.peers.wishers()].some(({ intents }) => intents.some(isIt))
   }
 }
@@ -707,6 +758,7 @@ export function isKept(record: RingRecord, hostId: HostId, generation: number): 
 }
 
 function keeping(base: number, hostId: HostId, generation: number): Intent {
+  // The text is part of the request's ID, so it must not be reworded.
   const wish = { kind: 'cancel', move: `of ${hostId} by autoReplace` } as const
   return intentOf(NOBODY_ASKED, base, generation, wish)
 }

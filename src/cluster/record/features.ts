@@ -77,6 +77,8 @@ export const FEATURE_LEVELS = {
 
   /** Gossiped findings carry their evidence, and their commands and settings as values. */
   findingEvidence: 5,
+  /** The planner rejects a request that a later request has superseded. */
+  staleRequestRejection: 5,
 } satisfies Record<string, number>
 // ANCHOR_END: features
 

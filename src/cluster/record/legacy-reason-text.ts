@@ -9,6 +9,7 @@
 import { nearest } from '../../base/nearest.js'
 import type { Reason, ReasonCode, ReasonTexts, RecordedReason } from './reason.js'
 import { cutShort, type RingRecord } from './record.js'
+import { assert } from '../../base/assert.js'
 
 /** The longest sentence, in UTF-16 code units. */
 const SENTENCE_LENGTH_MAX = 240
@@ -18,6 +19,7 @@ export function encodeLegacyReason(
   record: RingRecord,
   { outcome, reason }: RecordedReason,
 ): string {
+  assert(reason.code !== 'request.superseded', 'only level 5 rejects superseded requests')
   const sentence = outcome === 'done' ? render(reason) : `${outcome}: ${render(reason)}`
   if (sentence.length <= SENTENCE_LENGTH_MAX) return sentence
   return cutShort(record, sentence, SENTENCE_LENGTH_MAX - 3)
@@ -34,11 +36,14 @@ export function decodeLegacyReason(sentence: string): {
   return { outcome: 'done', text: sentence }
 }
 
-function render<C extends ReasonCode>(reason: Reason<C> & { readonly code: C }): string {
+/** The codes that the planner produces at levels 1 to 4. */
+type LegacyCode = Exclude<ReasonCode, 'request.superseded'>
+
+function render<C extends LegacyCode>(reason: Reason<C> & { readonly code: C }): string {
   return TEXTS[reason.code](reason)
 }
 
-const TEXTS: ReasonTexts = {
+const TEXTS: ReasonTexts<LegacyCode> = {
   'cluster.bootstrapped': ({ nodes }) =>
     `founded by ${nodes === 1 ? 'one node' : `${nodes} nodes`}`,
   'cluster.recovered': ({ lost }) => `recovered without ${lost.join(', ')}`,

@@ -130,6 +130,8 @@ const TEXTS: ReasonTexts = {
   'lock-voters.reset': ({ voters, cause }) =>
     `lock state reset, because a majority of the lock voters ${cause === 'removed' ? 'were removed' : 'have stale disks'}; lock voters are now ${voters.join(', ')}`,
 
+  'request.superseded': ({ change, epoch }) =>
+    `the delayed request "${change}" was superseded by a later one, decided at epoch ${epoch}`,
   'request.too-large': () => 'the request exceeds a size limit',
   'record.list-full': ({ list }) =>
     `the ring metadata cannot hold more ${LISTS.get(list) ?? 'nodes or tokens'}`,

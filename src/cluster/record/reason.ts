@@ -115,6 +115,8 @@ const REASON_VALUES = {
   'lock-voters.reset': { voters: 'names', cause: 'string' },
 
   'request.too-large': {},
+  /** `change` is as `sayChange` gives it; `epoch` is that of the later decision. */
+  'request.superseded': { change: 'string', epoch: 'number' },
   /** `list` is a field of the record, such as `keyspaces`. */
   'record.list-full': { list: 'string' },
   'record.full-for-tokens': { nodes: 'number', tokens: 'number' },

@@ -33,6 +33,7 @@ import type { FactView, GossipView, MemberView } from '../../../src/gossip/view.
 import { founders, idOf, withKeyspace } from '../../cluster/fixture.js'
 import { FakeVoters } from '../locks/fake-voters.js'
 import { until } from '../../until.js'
+import { STATES } from '../../../src/cluster/changes/request-texts.js'
 
 const START = Date.UTC(2026, 10, 23, 12, 0, 0)
 
@@ -716,9 +717,13 @@ describe('a data plane in another process', () => {
     const since = monotonic() - 5000
     const standings = [{ id: 'c0ffee', state: 'asked', since }] as const
     expect((await ask('/v1/moves')).body).toMatchObject({ intents: [{ id: 'c0ffee' }] })
-    ring = { ...ring, standings, ended: [{ id: 'f00d', why: 'it was cancelled', at: since }] }
+    ring = {
+      ...ring,
+      standings,
+      ended: [{ id: 'f00d', code: 'cancelled', why: 'it was cancelled', at: since }],
+    }
     const { intents, ended } = (await ask('/v1/moves')).body as MovesAnswer
-    expect(intents).toMatchObject([{ state: 'asked', why: 'its agent has not stored it yet' }])
+    expect(intents).toMatchObject([{ state: 'asked', why: STATES.asked }])
     const times = [intents[0]?.stateSince, ended?.[0]?.at].map((time) => Date.parse(time ?? ''))
     for (const time of times) expect(Math.abs(Date.now() - 5000 - time)).toBeLessThan(3000)
   })

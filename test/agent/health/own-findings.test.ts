@@ -178,7 +178,13 @@ test('only a node that the ring refused is told to correct its settings', () => 
   ): unknown => {
     const found: Finding[] = []
     const findings = { tell: (finding: Finding) => found.push(finding), over: () => undefined }
-    const event = { kind, wish: 'join', reason: 'it cannot be', ...(steps && { steps }) } as const
+    const event = {
+      kind,
+      wish: 'join',
+      code: 'cancelled',
+      reason: 'it cannot be',
+      ...(steps && { steps }),
+    } as const
     reportRejection(event, 'n3', () => undefined, findings)
     return found[0]?.steps[0]
   }

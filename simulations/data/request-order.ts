@@ -1,0 +1,109 @@
+/**
+ * Checks that a request never acts on something that was created or decided after it was made, also
+ * when operators repeat or revise it at another agent, and that a request survives the removal of
+ * its agent. The order of requests comes from the simulator's clock, not from their timestamps.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { cancelOfMove } from '../../src/cluster/changes/requests.js'
+import { sayChange, type Intent, type RingChange } from '../../src/cluster/intent.js'
+import { hasFeature } from '../../src/cluster/record/features.js'
+import { bannedIn, type RingRecord } from '../../src/cluster/record/record.js'
+import type { Excuses } from '../checks/excuses.js'
+import type { VirtualHost } from '../host.js'
+
+interface Submission {
+  readonly intent: Intent
+  /** When the operator made the request, even if an agent has resubmitted it since. */
+  readonly at: Millis
+}
+
+export class RequestOrder {
+  private readonly excuses: Excuses
+  /** By intent ID. Like the other collections, bounded by the scenario. */
+  private readonly submissions = new Map<string, Submission>()
+  /** The requests that records have carried out, in order. */
+  private readonly applied: Submission[] = []
+  /** Decommissions that voters rolled back after their agent had died, until they are resubmitted. */
+  private orphaned: readonly Submission[] = []
+
+  constructor(excuses: Excuses) {
+    this.excuses = excuses
+  }
+
+  submitted(intent: Intent, now: Millis): void {
+    const isOriginal = ({ intent: { author, stamp } }: Submission): boolean =>
+      author === intent.author && stamp === intent.stamp
+    const original = [...this.submissions.values()].find(isOriginal)
+    this.submissions.set(intent.id, { at: now, ...original, intent })
+    this.orphaned = this.orphaned.filter((each) => !isOriginal(each))
+  }
+
+  /** Checks a newly agreed record. @returns its violations */
+  checkRecord(parent: RingRecord, record: RingRecord, hosts: readonly VirtualHost[]): string[] {
+    const violations: string[] = []
+    for (const { id, epoch, outcome } of record.settled) {
+      const request = this.submissions.get(id)
+      if (request === undefined || epoch !== record.epoch || outcome !== 'done') continue
+      const later = this.applied.find((other) => this.overrides(request, other, parent))
+      if (later !== undefined) {
+        const [first, second] = [request, later].map(({ intent }) => sayChange(intent.wish, parent))
+        violations.push(`epoch ${epoch} applies "${first}" after the later request "${second}"`)
+      }
+      this.applied.push(request)
+    }
+    for (const { id, kind } of parent.moves) {
+      const request = this.submissions.get(id)
+      const rollback = record.settled.find((each) => each.id === cancelOfMove(id).id)
+      if (request === undefined || kind !== 'leave' || rollback?.epoch !== record.epoch) continue
+      const isRunning = ({ hostId, node }: VirtualHost): boolean =>
+        hostId === request.intent.author && node !== undefined
+      if (!hosts.some(isRunning)) this.orphaned = [...this.orphaned, request]
+    }
+    return violations
+  }
+
+  /** Checks, once all nodes agree, that no decommission was lost with its agent. */
+  checkEnd(record: RingRecord): string[] {
+    const isCancelled = (id: string): boolean =>
+      [...this.submissions.values()].some(({ intent }) => cancelledBy(intent.wish) === id)
+    return this.orphaned
+      .filter(({ intent: { id, author, wish } }) => {
+        const isObsolete = wish.kind === 'leave' && bannedIn(record, wish.hostId) !== undefined
+        return bannedIn(record, author) !== undefined && !isObsolete && !isCancelled(id)
+      })
+      .map(({ intent }) => `"${sayChange(intent.wish, record)}" was lost with its agent`)
+  }
+
+  /** Whether `request` undoes `other`, which was made later and applied earlier. */
+  private overrides(request: Submission, other: Submission, { features }: RingRecord): boolean {
+    if (other.at <= request.at) return false
+    const [wish, later] = [request.intent.wish, other.intent.wish]
+    // Dropping a newer keyspace loses data, so neither clocks nor the feature level excuse it.
+    if (wish.kind === 'drop' && later.kind === 'create') return wish.name === later.name
+    const cancelled = this.submissions.get(cancelledBy(later))?.intent.wish
+    const isConflict =
+      cancelled === undefined ? hasSameSubject(wish, later) : isSameChange(wish, cancelled)
+    if (!isConflict) return false
+    if (request.intent.stamp >= other.intent.stamp)
+      return !this.excuses.allow(
+        'the clocks of two agents have reversed the order of their requests',
+      )
+    if (hasFeature(features, 'staleRequestRejection')) return true
+    return !this.excuses.allow('below level 5, a restarted voter forgets the order of requests')
+  }
+}
+
+function cancelledBy(wish: RingChange): string {
+  return wish.kind === 'cancel' ? wish.move : ''
+}
+
+function hasSameSubject(a: RingChange, b: RingChange): boolean {
+  if (!('name' in a && 'name' in b)) return false
+  return a.name === b.name && (a.kind === 'configure') === (b.kind === 'configure')
+}
+
+function isSameChange(a: RingChange, b: RingChange): boolean {
+  const encode = (wish: RingChange): string =>
+    JSON.stringify(wish, (_, value: unknown) => (value instanceof Map ? [...value] : value))
+  return encode(a) === encode(b)
+}

@@ -1,0 +1,38 @@
+/** What operators are told about a request that is pending, or that ended without a decision. */
+import { SETTLED_MAX } from '../record/record.js'
+
+/** The states of a request that has not ended, with the text shown until a voter has judged it. */
+export const STATES = {
+  asked: 'being written to disk on the requesting agent',
+  stored: 'queued on the requesting agent: its pending changes exceed the gossip size limit',
+  told: 'submitted, waiting for the ring voters',
+  moves: 'range movement in progress',
+  turned: 'being rolled back, so that a node can be removed',
+} as const
+export type State = keyof typeof STATES
+
+const ROLLED_BACK = 'was rolled back because it needed a node that is being removed'
+
+/** Each text gets the change as a noun phrase, and the name of a node where one is concerned. */
+export const END_TEXTS = {
+  cancelled: (change) => `${change} was cancelled`,
+
+  'cancel-too-late': (change) => `${change} was applied before its cancellation reached the voters`,
+  superseded: (change) => `${change} was superseded by a later request`,
+  'node-up': (change, node) => `${change} was withdrawn because ${node} is up`,
+  'agent-restarted': (change) =>
+    `${change} was withdrawn because this agent restarted. Submit it again if you still need it`,
+  expired: (change) =>
+    `${change} expired while more than ${SETTLED_MAX} other requests were decided. Submit it again if you still need it`,
+  'outcome-unknown': (change) =>
+    `the outcome of ${change} is unknown: it is older than the history of decided requests. Submit it again if it was not applied`,
+  'rolled-back': (change) => `${change} ${ROLLED_BACK}`,
+  'rolled-back-resubmitted': (change) => `${change} ${ROLLED_BACK}; it has been resubmitted`,
+  'rolled-back-node-up': (change, node) =>
+    `${change} ${ROLLED_BACK}; it is not resubmitted because ${node} is up again`,
+  'rolled-back-superseded': (change) =>
+    `${change} ${ROLLED_BACK}; it is not resubmitted because a later request supersedes it`,
+} satisfies Record<string, (change: string, node: string) => string>
+
+/** Why a request ended without a decision. */
+export type EndCode = keyof typeof END_TEXTS

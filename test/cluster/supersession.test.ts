@@ -1,0 +1,131 @@
+/** The planner's rule for delayed requests, checked for every order in which they can arrive. */
+import { expect, test } from '@jest/globals'
+import { known } from '../../src/base/assert.js'
+import { intentOf, type Intent, type RingChange } from '../../src/cluster/intent.js'
+import { firstRecord } from '../../src/cluster/plan/first.js'
+import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import {
+  decodeRecord,
+  encodeRecord,
+  type EncodedRecord,
+} from '../../src/cluster/record/record-bytes.js'
+import { network } from '../../src/ring/replication.js'
+import { finished, idOf, newcomer, withKeyspace } from './fixture.js'
+
+const LEVEL = FEATURE_LEVELS.staleRequestRejection
+
+function ringAt(level: number): EncodedRecord {
+  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => newcomer(name, 2, level))
+  return withKeyspace(firstRecord(nodes, 0))
+}
+
+const ring = ringAt(LEVEL)
+const drop = { kind: 'drop', name: 'shop' } as const
+const create = { kind: 'create', name: 'shop', replication: network({ dc1: 3 }) } as const
+const alter = (dc1: number) =>
+  ({ ...create, kind: 'alter', replication: network({ dc1 }) }) as const
+const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
+
+/** A request made at `agent` while that held the record `seen`. */
+function request(agent: string, seen: EncodedRecord, stamp: number, wish: RingChange): Intent {
+  return intentOf(idOf(agent), seen.record.epoch, stamp, wish)
+}
+
+/** Decides the requests in one record each, which passes through its encoding. */
+function decide(from: EncodedRecord, ...intents: readonly Intent[]): EncodedRecord {
+  return intents.reduce((parent, intent) => {
+    const next = plan(parent, { ...NO_INPUTS, intents: [intent] })
+    if (next.kind === 'nothing') return parent
+    return known(decodeRecord(known(encodeRecord(next.record), 'a record').bytes), 'a record')
+  }, from)
+}
+
+function judge(parent: EncodedRecord, intent: Intent): string | undefined {
+  const next = plan(parent, { ...NO_INPUTS, intents: [intent] })
+  const verdict = next.kind === 'next' ? next.taken[0]?.verdict : next.blocked.at(-1)
+  return verdict?.reason?.code
+}
+
+function permutations<T>(items: readonly T[]): T[][] {
+  if (items.length === 0) return [[]]
+  return items.flatMap((item, i) =>
+    permutations(items.toSpliced(i, 1)).map((rest) => [item, ...rest]),
+  )
+}
+
+test('of four concurrent values of a setting the last one stays, in any order of arrival', () => {
+  const requests = ['a', 'b', 'a', 'c'].map((value, i) =>
+    request(`n${i + 1}`, ring, i + 1, set(value)),
+  )
+  for (const length of [3, 4])
+    for (const order of permutations(requests.slice(0, length)))
+      expect(decide(ring, ...order).record.config).toEqual([
+        { name: 'app.schema', value: length === 3 ? 'a' : 'c' },
+      ])
+})
+
+test('of three concurrent replication changes the last one stays, in any order of arrival', () => {
+  const requests = [2, 5, 4].map((factor, i) => request(`n${i + 1}`, ring, i + 1, alter(factor)))
+  for (const order of permutations(requests)) {
+    const { record } = order.reduce((parent, each) => finished(decide(parent, each)), ring)
+    expect(record.keyspaces).toMatchObject([{ replication: network({ dc1: 4 }) }])
+  }
+})
+
+test.each([
+  ['earlier', 1],
+  ['later, by a clock that is ahead', 1000],
+])('a delayed drop or alter spares a recreated keyspace, if its timestamp is %s', (_, stamp) => {
+  const recreated = decide(ring, request('n2', ring, 10, drop), request('n2', ring, 11, create))
+  for (const wish of [drop, alter(2)])
+    expect(judge(recreated, request('n1', ring, stamp, wish))).toBe('request.superseded')
+})
+
+test('requests that one agent has queued behind each other are all applied', () => {
+  const queued = [drop, create, drop].map((wish, i) => request('n1', ring, i + 1, wish))
+  expect(decide(ring, ...queued).record.keyspaces).toEqual([])
+})
+
+test('a drop at another agent may follow a creation that is still pending', () => {
+  const empty = decide(ring, request('n3', ring, 1, drop))
+  const created = decide(empty, request('n1', empty, 2, create))
+  expect(judge(created, request('n2', empty, 3, drop))).toBe('keyspace.dropped')
+})
+
+test('a request made after its agent saw a decision is applied, even if its clock is behind', () => {
+  const decided = decide(ring, request('n1', ring, 1000, set('7')))
+  expect(judge(decided, request('n2', decided, 1, set('8')))).toBe('app-setting.set')
+})
+
+test('an older request for the same result is void or waits, so that its client sees no failure', () => {
+  const decided = decide(ring, request('n2', ring, 2, set('7')), request('n2', ring, 3, alter(4)))
+  expect(judge(decided, request('n1', ring, 1, set('7')))).toBe('app-setting.unchanged')
+  expect(judge(decided, request('n1', ring, 1, alter(4)))).toBe('wait.overlapping-move')
+})
+
+test.each<RingChange>([
+  { kind: 'remove', hostIds: [idOf('n5')], loseData: false },
+  { kind: 'leave', hostId: idOf('n5'), force: false },
+  alter(4),
+])('cancelling a $kind ends its repetitions, but no other request', (wish) => {
+  const first = request('n1', ring, 1, wish)
+  const moving = decide(ring, first)
+  const cancelled = decide(moving, request('n3', moving, 3, { kind: 'cancel', move: first.id }))
+  expect(judge(cancelled, request('n2', moving, 2, wish))).toBe('request.superseded')
+  expect(judge(cancelled, request('n2', moving, 2, alter(2)))).toBe('alter.started')
+  expect(judge(cancelled, request('n2', cancelled, 4, wish))).toBe(`${wish.kind}.started`)
+})
+
+test('a record keeps one effect for a setting that changes repeatedly', () => {
+  const changes = ['a', 'b', 'c'].map((value, i) => request('n1', ring, i + 1, set(value)))
+  const effects = decide(ring, ...changes).record.settled.flatMap(({ effect }) => effect ?? [])
+  expect(effects).toMatchObject([{ stamp: 3 }])
+})
+
+test('below level 5 the planner neither records effects nor rejects a delayed request', () => {
+  const old = ringAt(LEVEL - 1)
+  const decided = decide(old, request('n2', old, 2, set('8')))
+  expect(decided.record.settled.filter(({ effect }) => effect !== undefined)).toEqual([])
+  expect(judge(decided, request('n1', old, 1, set('7')))).toBe('app-setting.set')
+})
