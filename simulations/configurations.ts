@@ -21,29 +21,33 @@ export type OwnSource = OwnCode & { readonly settings: Readonly<Record<string, u
 export type OwnCode = { readonly url: string } | { readonly builtIn: string }
 
 /** As shipped, in the profile that the run is given. */
-export const SHIPPED: ProtocolVariant = { name: 'murmur', says: 'as shipped', settings: {} }
+export const SHIPPED: ProtocolVariant = {
+  name: 'murmur',
+  says: "murmur's protocol with all its features",
+  settings: {},
+}
 
 const { probe, suspicion, buddy } = lifeguardParts
 
 /** In the order of tables and plots; the first is the one that others are compared with. */
 export const configurations: readonly ProtocolVariant[] = [
   SHIPPED,
-  { name: 'swim', says: 'plain SWIM with fixed time-outs', isSwim: true, settings: plainSwim },
+  { name: 'swim', says: 'plain SWIM with fixed timeouts', isSwim: true, settings: plainSwim },
   {
     name: 'swim+probe',
-    says: "SWIM with Lifeguard's local health on probes",
+    says: "SWIM with Lifeguard's local health aware probes",
     isSwim: true,
     settings: { ...plainSwim, ...probe },
   },
   {
     name: 'swim+suspicion',
-    says: "SWIM with Lifeguard's suspicion, which confirmations shorten",
+    says: "SWIM with Lifeguard's dynamic suspicion timeout",
     isSwim: true,
     settings: { ...plainSwim, ...suspicion },
   },
   {
     name: 'swim+buddy',
-    says: "SWIM with Lifeguard's buddy: the accused node hears of it first",
+    says: "SWIM with Lifeguard's direct notification of suspects",
     isSwim: true,
     settings: { ...plainSwim, ...buddy },
   },
@@ -55,22 +59,22 @@ export const configurations: readonly ProtocolVariant[] = [
   },
   {
     name: 'no-lines',
-    says: 'as shipped, but no connection is held whose end shows a crash',
+    says: 'murmur without TCP connections that reveal a crash',
     settings: { crashWait: 0 },
   },
   {
     name: 'no-phi-timeout',
-    says: 'as shipped, with a fixed probe time-out of 0.5 s',
+    says: 'murmur with a fixed probe timeout of 0.5 s',
     settings: { ackFloor: 500, ackPrior: 500, ackCap: 500 },
   },
   {
     name: 'no-phi-accusation',
-    says: 'as shipped, but phi alone makes no node suspect another',
+    says: 'murmur, but a high phi alone raises no suspicion',
     settings: { phiAccuses: false },
   },
   {
     name: 'no-edges',
-    says: 'as shipped, without steadily observed members, so without phi',
+    says: 'murmur without monitored peers, and so without phi',
     settings: { edges: 0 },
   },
 ]

@@ -21,7 +21,7 @@ export const memberlistSettings = {
     default: 1000,
     min: 50,
     max: 60_000,
-    why: "One member is probed in each (the SWIM paper's protocol period T').",
+    why: "Interval between probes (the protocol period T' of the SWIM paper).",
   },
   probeTimeout: {
     kind: 'number',
@@ -29,7 +29,7 @@ export const memberlistSettings = {
     default: 500,
     min: 1,
     max: 60_000,
-    why: 'Wait for the direct answer; indirect ones have the rest of the interval.',
+    why: 'Timeout of a direct probe; indirect probes get the rest of the interval.',
   },
   indirectChecks: {
     kind: 'number',
@@ -37,7 +37,7 @@ export const memberlistSettings = {
     default: 3,
     min: 0,
     max: 16,
-    why: 'Members that probe on behalf of one that got no answer (k).',
+    why: 'Number of members asked to probe indirectly (k).',
   },
   suspicionMult: {
     kind: 'number',
@@ -46,7 +46,7 @@ export const memberlistSettings = {
     min: 0.1,
     max: 100,
     fraction: true,
-    why: 'Shortest suspicion: this times max(1, log10 N) probe intervals (alpha).',
+    why: 'The minimum suspicion timeout is this times max(1, log10 N) probe intervals (alpha).',
   },
   suspicionMaxTimeoutMult: {
     kind: 'number',
@@ -55,7 +55,7 @@ export const memberlistSettings = {
     min: 1,
     max: 100,
     fraction: true,
-    why: 'Longest suspicion over the shortest (beta); only where confirmations shorten it.',
+    why: 'Maximum suspicion timeout as a multiple of the minimum (beta); needs confirmations.',
   },
   awarenessMaxMultiplier: {
     kind: 'number',
@@ -63,7 +63,7 @@ export const memberlistSettings = {
     default: 8,
     min: 1,
     max: 64,
-    why: 'Largest local health score (S); only where probes have one.',
+    why: 'Upper limit of the local health score (S); needs local health aware probes.',
   },
   gossipInterval: {
     kind: 'number',
@@ -71,7 +71,7 @@ export const memberlistSettings = {
     default: 200,
     min: 10,
     max: 60_000,
-    why: 'Between two rounds of rumors.',
+    why: 'Interval between gossip rounds.',
   },
   gossipNodes: {
     kind: 'number',
@@ -79,7 +79,7 @@ export const memberlistSettings = {
     default: 3,
     min: 1,
     max: 16,
-    why: 'Members told in each round.',
+    why: 'Number of members that receive each gossip round.',
   },
   retransmitMult: {
     kind: 'number',
@@ -87,7 +87,7 @@ export const memberlistSettings = {
     default: 4,
     min: 1,
     max: 32,
-    why: 'Each rumor is sent this times ceil(log10(N + 1)) times (lambda).',
+    why: 'Each update is sent this times ceil(log10(N + 1)) times (lambda).',
   },
 } as const satisfies Declarations
 
@@ -145,9 +145,9 @@ function tuned(protocol: ProtocolVariant, given: Given): Tuned {
       theirs[name] = value
       const part = NEEDS[name]
       if (part !== undefined && protocol.settings[part] === 0)
-        problems.push(problem(name, `${protocol.name} has no part that uses it, lifeguard has`))
+        problems.push(problem(name, `has no effect on ${protocol.name}; it applies to lifeguard`))
     } else if (findKey(gossipSettings, name) !== undefined) ours[name] = value
-    else problems.push(problem(name, `there is no such setting, ${hintFor(name, protocol)}`))
+    else problems.push(problem(name, `unknown setting, ${hintFor(name, protocol)}`))
   }
   const settled = settle(memberlistSettings, theirs)
   const own = settleGiven(gossipSettings, ours)
@@ -203,7 +203,7 @@ function problem(setting: string, why: string): Problem {
 function hintFor(name: string, { isSwim }: ProtocolVariant): string {
   const accepted = isSwim ? { ...memberlistSettings, ...gossipSettings } : gossipSettings
   const near = suggestName(accepted, name)
-  return near === undefined ? 'murmur simulate protocols lists them' : `did you mean ${near}?`
+  return near === undefined ? 'see murmur simulate protocols' : `did you mean ${near}?`
 }
 
 /** What a probe has left for its indirect ways. */

@@ -75,8 +75,10 @@ export class Transcript {
     const last = this.said.slice(-TOLD)
     const before = this.forgotten + this.said.length - last.length
     return [
-      ...strange.map((name) => `no node is called ${name}, but ${names.slice(0, 9).join(', ')}`),
-      ...(before === 0 ? [] : [`${before} earlier messages are left out`]),
+      ...strange.map(
+        (name) => `unknown node ${name}; the nodes include ${names.slice(0, 9).join(', ')}`,
+      ),
+      ...(before === 0 ? [] : [`${before} earlier messages omitted`]),
       ...last.map((said) => messageLine(said, legend)),
     ]
   }

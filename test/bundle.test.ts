@@ -84,7 +84,7 @@ describe('the bundle', () => {
       'clearInterval(timer); throw new Error("odd") }, 10)'
     const args = ['--import', late, 'dist/murmur.js', 'simulate', 'convergence', '--nodes', '200']
     const { stderr, status } = run(...args)
-    expect(stderr).toMatch(/murmur: an error that nobody foresaw .*\nError: odd\n {4}at /)
+    expect(stderr).toMatch(/murmur: internal error.*\nError: odd\n {4}at /)
     expect(stderr.split('\n').every((line) => line.length < 500)).toBe(true)
     expect(status).toBe(1)
   })

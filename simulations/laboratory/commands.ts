@@ -24,27 +24,29 @@ export function addSimulations(program: Command, context: CommandContext): void 
   fileCommand(simulate, context)
   simulate
     .command('protocols')
-    .description('what --compare takes: protocols, and the names of their settings')
+    .description('list the protocols and settings that --compare accepts')
     .action(async () => {
       const { protocolsText } = await import('./protocols-text.js')
       context.out.write(protocolsText())
     })
   simulate
     .command('schema')
-    .description('the JSON schema of scenario files, with which editors complete them')
+    .description('print the JSON schema of scenario files, for editors')
     .action(async () => {
       const { scenarioSchema } = await import('./schema.js')
       context.out.write(`${JSON.stringify(scenarioSchema(), null, 2)}\n`)
     })
   simulate
     .command('paper')
-    .description('repeats an experiment from the literature, beside its published figures')
+    .description('reproduce a published experiment and compare the results')
     // Not `choices()`, whose refusal would come before that with the nearest name.
     .addArgument(
-      Object.assign(new Argument('[NAME]', 'without it they are listed'), { argChoices: PAPERS }),
+      Object.assign(new Argument('[NAME]', 'the experiment; omit it to list them'), {
+        argChoices: PAPERS,
+      }),
     )
-    .option('--json', 'as JSON')
-    .option('--figure <FILE>', 'write a plot of both, as SVG or as FILE.pdf')
+    .option('--json', 'print JSON')
+    .option('--figure <FILE>', 'plot both results, as SVG or PDF')
     .action(async (name: string | undefined, options: Pick<SimulateOptions, 'json' | 'figure'>) => {
       const { simulatePaper } = await import('./paper.js')
       await simulatePaper(name, options, context)
@@ -69,8 +71,8 @@ function scenarioCommand(
 function fileCommand(simulate: Command, context: CommandContext): void {
   const command = simulate
     .command('file', { isDefault: true })
-    .description('a scenario that you wrote, in YAML or JSON')
-    .argument('[FILE]', 'the file; `murmur simulate FILE` does as well')
+    .description('run a scenario from a YAML or JSON file')
+    .argument('[FILE]', 'the scenario file; murmur simulate FILE works too')
     .allowExcessArguments(false)
   withCommon(command).action(async (file: string | undefined, options: SimulateOptions) => {
     // `murmur simulate` alone: what there is to run.
@@ -85,11 +87,11 @@ function fileCommand(simulate: Command, context: CommandContext): void {
 
 function withCommon(command: Command): Command {
   const common = command
-    .optionsGroup('Every simulation:')
-    .option('--seed <N>', 'decides all chance (0 to 9007199254740991)', seedOf, 1)
-    .option('--seeds <N-N>', 'a sweep: one run for each of these, such as 1-100', seedsOf)
+    .optionsGroup('Options for every scenario:')
+    .option('--seed <N>', 'random seed (0 to 9007199254740991)', seedOf, 1)
+    .option('--seeds <N-N>', 'run a sweep with one run per seed, such as 1-100', seedsOf)
     .addOption(
-      new Option('--profile <lan|calm|wan>', 'settings of the nodes').choices([
+      new Option('--profile <lan|calm|wan>', 'failure detection profile of the nodes').choices([
         'lan',
         'calm',
         'wan',
@@ -97,27 +99,21 @@ function withCommon(command: Command): Command {
     )
     .option(
       '--set <KEY=VALUE>',
-      'another value of a setting of the nodes, such as suspicionFactor=2; may be repeated, and ' +
-        'several values (1,1.4,2) are a sweep, as they are of the options above',
+      'override a gossip setting, such as suspicionFactor=2; repeatable. A list of values ' +
+        "(1,1.4,2), here or in a scenario's option, runs a sweep",
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
     )
     .option(
       '--compare <all|none|NAME,...>',
-      'also as other protocols, with settings of their own: swim:suspicionMult=4,cassandra,rapid; see ' +
-        '`murmur simulate protocols` (default: all up to 128 nodes, none above and in sweeps)',
+      'other protocols to run, with optional settings: swim:suspicionMult=4,cassandra,rapid ' +
+        '(default: all up to 128 nodes; none above that and in sweeps)',
     )
-    .option('--dry-run', 'only say what would happen')
-    .option('--json', 'as JSON; the shape is in docs/simulations.md and stable')
-    .option('--report <FILE>', 'write a page with plots, complete in itself')
-    .option('--figure <FILE>', "write the scenario's own plot, as SVG or as FILE.pdf")
-    .option(
-      '--csv',
-      'every series as CSV: configuration, measure, about, ms, value; of a sweep a row a run',
-    )
-    .option(
-      '--data <FOLDER>',
-      'of a sweep: all runs, series and means as CSV and JSON lines; goes on there',
-    )
+    .option('--dry-run', 'describe the scenario without running it')
+    .option('--json', 'print JSON (stable; see docs/simulations.md)')
+    .option('--report <FILE>', 'write a self-contained HTML report with plots')
+    .option('--figure <FILE>', "write the scenario's main plot, as SVG or PDF")
+    .option('--csv', 'print all time series as CSV; for a sweep, one row per run')
+    .option('--data <FOLDER>', "save a sweep's results as CSV and JSON lines, and resume from them")
   return addShow(common)
 }
 
@@ -125,44 +121,43 @@ function seedOf(text: string): number {
   const seed = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(seed)) return seed
   throw new InvalidArgumentError(
-    'Give a whole number from 0 to 9007199254740991; several are --seeds 1-100.',
+    'Expected an integer from 0 to 9007199254740991. For several seeds, use --seeds 1-100.',
   )
 }
 
 function seedsOf(text: string): SeedSeries {
   const seeds = seedsIn(text)
   if (seeds !== undefined) return seeds
-  throw new InvalidArgumentError('Give seeds such as 1-100 or 1-10,50-59, at most ten million.')
+  throw new InvalidArgumentError('Expected seeds such as 1-100 or 1-10,50-59, at most ten million.')
 }
 
 const NOTES = `
-Every seed draws a small cluster, its links and settings, and its faults; after the faults all live
-nodes must agree. Failures are reduced to few steps, written as scenario files, and printed with
-the command that repeats them.
+Each seed generates a small cluster with random links, settings and faults. After the faults, all
+live nodes must converge. A failing run is shrunk to a few steps, saved as a scenario file, and
+printed with the command that reproduces it.
 
 Examples:
   murmur simulate swarm --runs 10000
-  murmur simulate swarm --ring --runs 1000        ring changes while clients write and read
-  murmur simulate swarm --locks --runs 10000      locks, and agents that compete for them
-  murmur simulate swarm --runs 1 --seed 4711      one seed again
+  murmur simulate swarm --ring --runs 1000        ring changes under client reads and writes
+  murmur simulate swarm --locks --runs 10000      agents that compete for locks
+  murmur simulate swarm --runs 1 --seed 4711      repeat one seed
   murmur simulate swarm --runs 1 --seed 4711 --show messages --of n3
 `
 
 function swarmCommand(simulate: Command, context: CommandContext): void {
   const swarm = simulate
     .command('swarm')
-    .description('many random scenarios, checked for every property of the protocol')
-    .option('--runs <N>', 'how many', numberFrom(1, 10_000_000), 1000)
-    .option('--seed <N>', 'the first; the others follow it', numberFrom(0, 2 ** 52), 1)
-    .option('--ring', 'joins, leaves, removals, replacements and cancels, with clients at work')
+    .description("run many random scenarios and check the protocol's invariants")
+    .option('--runs <N>', 'number of runs', numberFrom(1, 10_000_000), 1000)
+    .option('--seed <N>', 'seed of the first run', numberFrom(0, 2 ** 52), 1)
+    .option('--ring', 'test ring changes under client reads and writes')
     .addOption(
-      new Option(
-        '--locks',
-        'only locks, while their voters change, restart and stand still',
-      ).conflicts('ring'),
+      new Option('--locks', 'test locks while lock voters change, restart and pause').conflicts(
+        'ring',
+      ),
     )
-    .option('--workers <N>', 'threads; as many as there are processors', numberFrom(1, 256))
-    .option('--json', 'as JSON; the shape is in docs/simulations.md and stable')
+    .option('--workers <N>', 'worker threads (default: one per CPU)', numberFrom(1, 256))
+    .option('--json', 'print JSON (stable; see docs/simulations.md)')
     .addHelpText('after', NOTES)
   addShow(swarm).action(async (options: SwarmOptions) => {
     const { runSwarm } = await import('./swarm/swarm.js')
@@ -174,6 +169,6 @@ function numberFrom(least: number, most: number): (text: string) => number {
   return (text) => {
     const number = Number(text)
     if (/^\d+$/.test(text) && number >= least && number <= most) return number
-    throw new InvalidArgumentError(`Give a whole number from ${least} to ${most}.`)
+    throw new InvalidArgumentError(`Expected an integer from ${least} to ${most}.`)
   }
 }

@@ -10,7 +10,7 @@ export const name = v.pipe(
 )
 export const names = v.pipe(
   v.array(name, 'must be a list of names'),
-  v.minLength(1, 'names nobody'),
+  v.minLength(1, 'must not be empty'),
 )
 
 const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|min|h)$/
@@ -21,7 +21,7 @@ const LONGEST = 30 * 86_400_000
 export const span = v.pipe(
   v.union(
     [v.number(), v.pipe(v.string(), v.regex(DURATION), v.transform(millisOf))],
-    'must be a time: milliseconds, or such as 250 ms, 20 s, 1.5 min',
+    'must be a duration: a number of milliseconds, or a string such as 250 ms, 20 s, 1.5 min',
   ),
   v.minValue(0, 'cannot be negative'),
   v.maxValue(LONGEST, 'must be at most 30 days'),
@@ -33,9 +33,9 @@ function millisOf(text: string): number {
 }
 
 export const share = v.pipe(
-  v.number('must be a share from 0 to 1'),
-  v.minValue(0, 'must be a share from 0 to 1'),
-  v.maxValue(1, 'must be a share from 0 to 1'),
+  v.number('must be a fraction from 0 to 1'),
+  v.minValue(0, 'must be a fraction from 0 to 1'),
+  v.maxValue(1, 'must be a fraction from 0 to 1'),
 )
 export const factor = v.pipe(v.number('must be a number'), v.minValue(0, 'cannot be negative'))
 export const rate = v.pipe(factor, v.minValue(0.01, 'must be at least 0.01'), v.maxValue(100))
@@ -43,7 +43,7 @@ export const rate = v.pipe(factor, v.minValue(0.01, 'must be at least 0.01'), v.
 export function whole(least: number, most: number, otherwise = 'must be a number') {
   return v.pipe(
     v.number(otherwise),
-    v.integer('must be a whole number'),
+    v.integer('must be an integer'),
     v.minValue(least, `must be at least ${least}`),
     v.maxValue(most, `must be at most ${most}`),
   )
@@ -61,23 +61,27 @@ export function kindOf<const K extends string, E extends v.ObjectEntries>(
 /** The most measured delays of a distribution. */
 const SAMPLES_MAX = 10_000
 const samples = v.pipe(
-  v.array(span, 'must be a list of times'),
-  v.minLength(1, 'needs a time'),
-  v.maxLength(SAMPLES_MAX, `must be at most ${SAMPLES_MAX} times`),
+  v.array(span, 'must be a list of durations'),
+  v.minLength(1, 'must not be empty'),
+  v.maxLength(SAMPLES_MAX, `must have at most ${SAMPLES_MAX} durations`),
 )
 
 export const delays = [
-  kindOf('constant', 'always the same', { of: span }),
-  kindOf('uniform', 'each time between the two is as likely', { from: span, to: span }),
-  kindOf('exponential', '`from`, and an exponential part with this mean', {
+  kindOf('constant', 'a fixed delay', { of: span }),
+  kindOf('uniform', 'uniformly distributed between `from` and `to`', { from: span, to: span }),
+  kindOf('exponential', '`from` plus an exponentially distributed delay with this mean', {
     from: span,
     mean: span,
   }),
-  kindOf('lognormal', 'a long tail, as on the internet; `sigma` is that of the logarithm', {
-    median: span,
-    sigma: factor,
-  }),
-  kindOf('samples', 'measured delays, of which each message draws one', { of: samples }),
+  kindOf(
+    'lognormal',
+    'long-tailed, as on the internet; `sigma` is the standard deviation of the logarithm',
+    {
+      median: span,
+      sigma: factor,
+    },
+  ),
+  kindOf('samples', 'each message draws one of these measured delays', { of: samples }),
 ] as const
 
 export const link = v.strictObject({
@@ -88,21 +92,21 @@ export const link = v.strictObject({
         delays,
         `must have a kind: ${delays.map(({ entries }) => entries.kind.literal).join(', ')}`,
       ),
-      v.description('Of each message, one way.'),
+      v.description('One-way latency of each message.'),
     ),
   ),
-  loss: v.exactOptional(v.pipe(share, v.description('Share of the datagrams that are lost.'))),
+  loss: v.exactOptional(v.pipe(share, v.description('Fraction of datagrams that are lost.'))),
   repeated: v.exactOptional(
-    v.pipe(share, v.description('Share of the datagrams that arrive twice.')),
+    v.pipe(share, v.description('Fraction of datagrams that are duplicated.')),
   ),
   late: v.exactOptional(
-    v.pipe(share, v.description('Share of the datagrams that arrive up to `lateMax` late.')),
+    v.pipe(share, v.description('Fraction of datagrams that arrive up to `lateMax` late.')),
   ),
   lateMax: v.exactOptional(span),
   capacity: v.exactOptional(
     v.pipe(
       v.nullable(v.pipe(v.number(), v.minValue(1, 'must be at least 1'))),
-      v.description('Bytes a second from each sender; null for no limit.'),
+      v.description('Bandwidth of each sender in bytes per second; null for no limit.'),
     ),
   ),
 })
@@ -112,11 +116,13 @@ export const override = {
   between: v.exactOptional(
     v.pipe(
       v.tuple([name, name], 'must be two datacenters'),
-      v.description('Two datacenters, both ways; twice the same one for the links within it.'),
+      v.description(
+        'Links between two datacenters, in both directions; repeat a name for links within it.',
+      ),
     ),
   ),
-  from: v.exactOptional(v.pipe(names, v.description('Only what these nodes send.'))),
-  to: v.exactOptional(v.pipe(names, v.description('Only what is sent to these nodes.'))),
+  from: v.exactOptional(v.pipe(names, v.description('Only messages from these nodes.'))),
+  to: v.exactOptional(v.pipe(names, v.description('Only messages to these nodes.'))),
   link,
 }
 

@@ -22,7 +22,7 @@ export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepEx
   const runs = combinations * seeds * configurations.length
   const [, ...others] = configurations.map(({ name }) => name)
   const named = others.length > NAMED_MAX ? `${others.length} other protocols` : others.join(', ')
-  const protocols = others.length === 0 ? '' : `, as shipped and as ${named}`
+  const protocols = others.length === 0 ? '' : `, running murmur and ${named}`
   const factors = [
     ...(combinations > 1 ? [`${combinations} combinations of values`] : []),
     ...(seeds > 1 ? [`${seeds} seeds`] : []),
@@ -35,7 +35,7 @@ export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepEx
       `with seed ${seed}${protocols}.${several}`,
     ...scenario.links.map((link) => `${capital(linkWords(link))}.`),
     ...stepLines(scenario, which),
-    `At the end all nodes must have agreed, ${timeText(scenario.calm)} after the last fault.`,
+    `All nodes must have converged ${timeText(scenario.calm)} after the last fault.`,
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
@@ -45,12 +45,13 @@ export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepEx
 function clusterWords({ nodes, settled }: Scenario): string {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   const places = dcs.length === 1 ? '' : ` in the datacenters ${listed(dcs)}`
-  const knowing = settled === true ? 'that know each other' : 'that start and meet'
+  const knowing =
+    settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
   return `${nodes.length} nodes${places} ${knowing}`
 }
 
 function stepLines({ steps }: Scenario, which: string): string[] {
-  if (steps.length === 0) return ['Nothing happens to them.']
+  if (steps.length === 0) return ['No faults are injected.']
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   const rows = inOrder
     .slice(0, STEPS_MAX)

@@ -7,43 +7,48 @@ const way = v.picklist(['in', 'out', 'both'], 'must be in, out or both')
 const storing = v.picklist(['works', 'fails', 'hangs'], 'must be works, fails or hangs')
 const gone = v.picklist(['removed', 'replaced'], 'must be removed or replaced')
 const what = v.picklist(['process', 'sockets'], 'must be process or sockets')
-const sides = v.pipe(v.array(names, 'must be a list of sides'), v.minLength(1, 'needs a side'))
-const text = v.string('must be text')
+const sides = v.pipe(
+  v.array(names, 'must be a list of sides'),
+  v.minLength(1, 'must have at least one side'),
+)
+const text = v.string('must be a string')
 const yes = v.boolean('must be true or false')
 const nodes = names
 const ends = { from: names, to: names, span }
 
 /** Faults of nodes that run or do not. */
 const lives = [
-  kindOf('start', 'they start for the first time', { nodes }),
-  kindOf('crash', 'the process ends at once; its disk stays', { nodes }),
+  kindOf('start', 'the nodes start for the first time', { nodes }),
+  kindOf('crash', 'the process crashes; its disk is kept', { nodes }),
   kindOf(
     'outage',
-    'the whole machine is gone, so nothing refuses connections there; its disk stays',
+    'the host goes down, so connections time out instead of being refused; its disk is kept',
     { nodes },
   ),
   kindOf(
     'restart',
-    'they start (again); `disk` is `kept`, `lost`, `old` (an earlier copy comes back) or `found` (the lost disk comes back)',
+    'the nodes (re)start; `disk` is `kept`, `lost`, `old` (restored from an earlier state) ' +
+      'or `found` (the lost disk returns)',
     { nodes, disk: v.optional(disk, 'kept') },
   ),
-  kindOf('readdress', 'their next start is at another address', { nodes }),
+  kindOf('readdress', 'the nodes get a new address at their next start', { nodes }),
 ] as const
 
 const processes = [
-  kindOf('stall', 'the process stands still', { nodes, span }),
+  kindOf('stall', 'the process pauses', { nodes, span }),
   kindOf(
     'blink',
-    'stands still for `stop`, runs for `run`, and so on; `what` is `process` or `sockets`',
+    'pauses for `stop` and runs for `run`, repeatedly; `what` is `process` or `sockets`',
     { nodes, stop: span, run: span, span, what: v.exactOptional(what) },
   ),
-  kindOf('slow', 'each message takes so much time', { nodes, perInput: span, span }),
+  kindOf('slow', 'processing each message takes `perInput`', { nodes, perInput: span, span }),
   kindOf(
     'crowd',
-    'they share so many cores, and each of their steps takes a core for so long; input waits meanwhile. Without `span` this lasts to the end, also through the calm',
+    'the nodes share `cores` CPU cores, and each step occupies one for `step` while input ' +
+      'queues up. Without `span`, this lasts until the run ends',
     { nodes, cores: whole(1, 1024), step: span, span: v.exactOptional(span) },
   ),
-  kindOf('clock', 'the clock jumps by so many milliseconds', {
+  kindOf('clock', 'the clock jumps by `jump` milliseconds', {
     nodes,
     jump: v.number('must be a number'),
   }),
@@ -51,40 +56,49 @@ const processes = [
 ] as const
 
 const network = [
-  kindOf('cut', 'nothing passes in this direction', ends),
-  kindOf('flipflop', 'the same, cut for `on` and open for `off`, in turn', {
-    ...ends,
-    on: span,
-    off: span,
-  }),
+  kindOf('cut', 'all traffic in this direction is dropped', ends),
+  kindOf(
+    'flipflop',
+    'traffic in this direction is dropped for `on` and passes for `off`, repeatedly',
+    {
+      ...ends,
+      on: span,
+      off: span,
+    },
+  ),
   kindOf(
     'partition',
-    'nothing passes between the sides; nodes that are not listed are one more side',
+    'all traffic between the sides is dropped; unlisted nodes form another side',
     { sides, span },
   ),
-  kindOf('lossy', 'the network card loses part of what goes `in`, `out` or `both` ways', {
+  kindOf('lossy', 'the nodes lose a fraction of their packets; `way` is `in`, `out` or `both`', {
     nodes,
     way: v.optional(way, 'both'),
     share,
     span,
   }),
-  kindOf('link', 'links are like this for a while, chosen as in `links`', { ...override, span }),
-  kindOf('lag', 'everything takes so much longer in this direction', { ...ends, by: span }),
+  kindOf('link', 'temporarily overrides link properties, selected as in `links`', {
+    ...override,
+    span,
+  }),
+  kindOf('lag', 'adds latency in this direction', { ...ends, by: span }),
   kindOf(
     'refuse',
-    'connections in this direction are refused though the process lives, as by a firewall or a restarting proxy. With `breaks` open connections end too, with `datagrams` datagrams are lost too',
+    'connections in this direction are refused although the process is alive, as by a ' +
+      'firewall or a restarting proxy. `breaks` also closes open connections; `datagrams` ' +
+      'also drops datagrams',
     { ...ends, breaks: v.optional(yes, false), datagrams: v.optional(yes, true) },
   ),
   kindOf(
     'echo',
-    'a share of the stream messages to them arrives a second time, up to so much later',
+    'a fraction of the stream messages to these nodes is duplicated, up to `late` later',
     { nodes, share, late: span, span },
   ),
 ] as const
 
 const disks = [
   kindOf('disk', 'the disk `works`, `fails` or `hangs`', { nodes, storing, span }),
-  kindOf('writes', 'writes take up to so long; a crash before their end loses them', {
+  kindOf('writes', 'disk writes take up to `most`; a crash loses those that have not completed', {
     nodes,
     most: span,
     span,
@@ -95,18 +109,19 @@ const disks = [
 export const disturbances = [...lives, ...processes, ...network, ...disks] as const
 
 const orders = [
-  kindOf('leave', 'they leave for good, as an operator asks', { nodes }),
-  kindOf('drain', 'they say that they stop for a while, and stop', { nodes }),
-  kindOf('rejoin', 'they come back after a `leave`, as an operator asks', { nodes }),
+  kindOf('leave', 'an operator makes the nodes leave gossip', { nodes }),
+  kindOf('drain', 'the nodes announce a temporary shutdown, then stop', { nodes }),
+  kindOf('rejoin', 'an operator makes the nodes rejoin after a `leave`', { nodes }),
   kindOf('ban', '`by` bans `node`, `as: removed` or `replaced`', {
     node: name,
     as: v.optional(gone, 'removed'),
     by: name,
   }),
-  kindOf('publish', 'the node publishes a fact', { node: name, key: text, value: text }),
+  kindOf('publish', 'the node publishes a metadata value', { node: name, key: text, value: text }),
   kindOf(
     'wall',
-    'from now on the wall clock is ahead by so many milliseconds, also after a restart; 0 corrects it',
+    'the wall clock is `off` milliseconds ahead from now on, even after a restart; 0 ' +
+      'corrects it',
     { nodes, off: v.number('must be a number') },
   ),
 ] as const

@@ -27,7 +27,7 @@ function happening(fault: Fault): string {
     case 'rejoin':
       return does(fault.nodes, fault.kind === 'crash' ? 'crashes' : `${fault.kind}s`, fault.kind)
     case 'outage':
-      return does(fault.nodes, 'loses its machine', 'lose their machines')
+      return does(fault.nodes, 'loses its host', 'lose their hosts')
     case 'restart':
       return `${does(fault.nodes, 'starts', 'start')} again${DISKS[fault.disk]}`
     case 'readdress':
@@ -37,9 +37,12 @@ function happening(fault: Fault): string {
     case 'publish':
       return `${fault.node} publishes ${fault.key}`
     case 'stall':
-      return does(fault.nodes, 'stands still', 'stand still')
+      return does(fault.nodes, 'pauses', 'pause')
     case 'blink':
-      return `${does(fault.nodes, 'stands still', 'stand still')} for ${timeText(fault.stop)} and runs for ${timeText(fault.run)} in turn,`
+      return (
+        `${does(fault.nodes, 'pauses', 'pause')} for ${timeText(fault.stop)} after every ` +
+        `${timeText(fault.run)} of running,`
+      )
     case 'slow':
       return `${does(fault.nodes, 'takes', 'take')} ${timeText(fault.perInput)} for each message`
     case 'crowd':
@@ -55,17 +58,23 @@ function happening(fault: Fault): string {
     case 'writes':
       return `writes of ${listed(fault.nodes)} take up to ${timeText(fault.most)}`
     case 'cut':
-      return `nothing passes ${wayOf(fault)}`
+      return `traffic ${wayOf(fault)} is dropped`
     case 'flipflop':
-      return `nothing passes ${wayOf(fault)} for ${timeText(fault.on)} in each ${timeText(fault.on + fault.off)},`
+      return (
+        `traffic ${wayOf(fault)} is dropped for ${timeText(fault.on)} of every ` +
+        `${timeText(fault.on + fault.off)},`
+      )
     case 'lag':
       return `messages ${wayOf(fault)} take ${timeText(fault.by)} longer`
     case 'refuse':
       return `connections ${wayOf(fault)} are refused`
     case 'partition':
-      return `${fault.sides.map((side) => listed(side)).join(' | ')}: no side hears the others`
+      return `${fault.sides.map((side) => listed(side)).join(' | ')}: the network is partitioned`
     case 'lossy':
-      return `${does(fault.nodes, 'loses', 'lose')} ${percent(fault.share)} of what goes ${WAYS[fault.way]}`
+      return (
+        `${does(fault.nodes, 'loses', 'lose')} ${percent(fault.share)} of packets going ` +
+        WAYS[fault.way]
+      )
     case 'echo':
       return `${percent(fault.share)} of the stream messages to ${listed(fault.nodes)} arrive twice`
     case 'link':
@@ -86,7 +95,7 @@ export function linkWords({ between, from, to, link }: Override): string {
   const parts = [
     delay === undefined ? [] : [delayWords(delay)],
     loss === undefined ? [] : [`${percent(loss)} loss`],
-    repeated === undefined ? [] : [`${percent(repeated)} repeated`],
+    repeated === undefined ? [] : [`${percent(repeated)} duplicated`],
     late === undefined ? [] : [`${percent(late)} late`],
     capacity === undefined || capacity === null ? [] : [`${capacity} bytes/s`],
   ].flat()
@@ -100,7 +109,7 @@ function delayWords(delay: Delay): string {
     case 'uniform':
       return `${timeText(delay.from)} to ${timeText(delay.to)} delay`
     case 'exponential':
-      return `${timeText(delay.from)} and more delay, ${timeText(delay.from + delay.mean)} on average`
+      return `at least ${timeText(delay.from)} delay, ${timeText(delay.from + delay.mean)} on average`
     case 'lognormal':
       return `${timeText(delay.median)} median delay`
     case 'samples':
@@ -113,7 +122,7 @@ function delayWords(delay: Delay): string {
 const DISKS = {
   kept: '',
   lost: ' with an empty disk',
-  old: ' with an earlier copy of the disk',
+  old: ' with a stale disk',
   found: ' with the disk that was lost',
 } as const
 
@@ -128,7 +137,7 @@ function wayOf({ from, to }: { readonly from: readonly string[]; readonly to: re
 }
 
 function listedAsGiven(parts: readonly string[]): string {
-  return parts.length === 0 ? 'their usual properties' : parts.join(', ')
+  return parts.length === 0 ? 'their default properties' : parts.join(', ')
 }
 
 function percent(share: number): string {

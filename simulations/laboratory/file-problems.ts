@@ -16,14 +16,15 @@ export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
   const path = v.getDotPath(issue) ?? 'the file'
   if (issue.received === 'undefined') return { path, says: 'is missing' }
   if (issue.type === 'strict_object' && issue.expected === 'never') {
-    return { path, says: 'there is no such field here' }
+    return { path, says: 'unknown field' }
   }
   if (issue.type === 'variant' && /\.(fault|act)\.kind$/.test(path)) {
     const near = nearest(String(issue.input), kinds)
-    const hint = near === undefined ? `give one of ${kinds.join(', ')}` : `did you mean ${near}?`
-    return { path, says: `${issue.received} is no fault, ${hint}` }
+    const hint =
+      near === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${near}?`
+    return { path, says: `unknown fault ${issue.received}, ${hint}` }
   }
-  return { path, says: `${issue.message} (is ${issue.received})` }
+  return { path, says: `${issue.message} (got ${issue.received})` }
 }
 
 /** Names that no node has, and names that two nodes share. @param used the names in each step */
@@ -48,7 +49,7 @@ export function strangeNames(
 
 function unknown(name: string, known: ReadonlySet<string>): string {
   const near = nearest(name, [...known])
-  return `no node is called ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
+  return `unknown node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
 }
 
 /** A name of a node, and the field of a step that has it. */

@@ -74,7 +74,10 @@ export function readLocks(value: unknown, fallback: string): ReadLocks {
   const { name: called = fallback, agents, voters, steps, ...rest } = checked.output
   const problems = [...strangeNames(agents.map(planOf), steps.map(namedIn))]
   if (voters > agents.length)
-    problems.push({ path: 'voters', says: `there are ${agents.length} agents only (is ${voters})` })
+    problems.push({
+      path: 'voters',
+      says: `there are only ${agents.length} agents (got ${voters})`,
+    })
   if (problems.length > 0) return { kind: 'broken', problems }
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   return { kind: 'locks', locks: { ...rest, name: called, agents, voters, steps: inOrder } }

@@ -37,9 +37,9 @@ export function refuseTooLarge(cluster: Cluster, limit = memoryLimit()): void {
   if (needed <= limit) return
   const fits = largestWithin(limit, share)
   throw wrongUse(
-    `${nodes} nodes need about ${gigabytes(needed)} of memory, and ${gigabytes(limit)} can be ` +
-      `had here: at most ${fits} nodes fit. Give fewer, or a larger machine, or Node a larger ` +
-      `heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).`,
+    `${nodes} nodes need about ${gigabytes(needed)} of memory, but only ` +
+      `${gigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
+      'larger machine, or a larger heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
   )
 }
 

@@ -44,7 +44,7 @@ export async function simulatePaper(
     },
     context,
   )
-  if (of.length < runs.length) throw new CommandFailure('stopped before the end.')
+  if (of.length < runs.length) throw new CommandFailure('interrupted.')
   const { source, shows, setting, differs } = paper
   const table = paper.table(of)
   if (options.figure !== undefined) {
@@ -79,8 +79,8 @@ function paperNamed(name: string): Paper {
   if (found !== undefined) return found
   const names = papers.map((each) => each.name)
   const near = nearest(name, names)
-  const hint = near === undefined ? `give one of ${names.join(', ')}` : `did you mean ${near}?`
-  throw wrongUse(`there is no experiment ${name}: ${hint}`)
+  const hint = near === undefined ? `expected one of ${names.join(', ')}` : `did you mean ${near}?`
+  throw wrongUse(`unknown experiment ${name}: ${hint}`)
 }
 
 function lines(all: readonly string[]): string {

@@ -72,7 +72,7 @@ function settingsGiven(texts: readonly string[]): Record<string, unknown> {
   for (const text of texts) {
     const [, key, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
     if (key === undefined)
-      throw wrongUse(`--set ${text}: give KEY=VALUE, such as indirectProbes=2.`)
+      throw wrongUse(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
     given[key] = value
   }
   const { values, problems } = settleGiven(gossipSettings, given)
@@ -105,7 +105,7 @@ export function protocolsIn(text: string): ComparedProtocol[] {
     const [, key = setting, value] = /^([^=]+)=(.*)$/.exec(setting) ?? []
     const last = asked.at(-1)
     if (last === undefined || value === undefined)
-      throw wrongUse(`--compare ${part}: give NAME:KEY=VALUE, such as swim:suspicionMult=4.`)
+      throw wrongUse(`--compare ${part}: expected NAME:KEY=VALUE, such as swim:suspicionMult=4.`)
     last.settings[key] = value
   }
   return asked
@@ -123,12 +123,16 @@ function configurationOf(
 
 function unknown(name: string): never {
   if (name === 'all' || name === 'none')
-    throw wrongUse(`--compare ${name} is no protocol: give it alone, or name the protocols.`)
+    throw wrongUse(
+      `--compare ${name} is not a protocol: use it on its own, or list protocols by name.`,
+    )
   const names = [...VARIANTS, ...builtIns].map((each) => each.name)
   const near = nearest(name, ['all', 'none', ...names])
   const hint =
-    near === undefined ? `give all, none or some of ${names.join(', ')}` : `did you mean ${near}?`
-  throw wrongUse(`--compare knows no configuration ${name}: ${hint}`)
+    near === undefined
+      ? `expected all, none or some of ${names.join(', ')}`
+      : `did you mean ${near}?`
+  throw wrongUse(`--compare: unknown protocol ${name}: ${hint}`)
 }
 
 /** Warnings about `--set` for the protocols that keep a value of their own for that setting. */
@@ -139,6 +143,6 @@ export function unaffected(set: readonly string[], compared: readonly ProtocolVa
     const isOther = ({ settings, own }: ProtocolVariant): boolean =>
       own !== undefined || (key in settings && String(Reflect.get(settings, key)) !== value)
     const names = compared.filter(isOther).map(({ name }) => name)
-    return names.length === 0 ? [] : [`--set ${text} does not reach ${listed(names)}`]
+    return names.length === 0 ? [] : [`--set ${text} does not apply to ${listed(names)}`]
   })
 }

@@ -78,7 +78,7 @@ export class Pool<Task, Answer> {
     worker.on('error', (why) => {
       this.bury(worker, why instanceof Error ? why : new Error(String(why)))
     })
-    worker.on('exit', (code) => this.bury(worker, new Error(`a thread ended with ${code}`)))
+    worker.on('exit', (code) => this.bury(worker, new Error(`a worker thread exited with ${code}`)))
     return worker
   }
 

@@ -20,10 +20,11 @@ export function protocolsText(): string {
     'Protocols:',
     ...trimmedLines([...configurations, ...builtIns].map(({ name, says }) => [`  ${name}`, says])),
     '',
-    'Settings of SWIM, alone and with parts of Lifeguard, as memberlist and the papers name them:',
+    'Settings of the SWIM and Lifeguard variants, named as in memberlist and the papers:',
     ...settingLines(memberlistSettings),
     '',
-    'These also take the names of docs/settings.md, and ours those alone:',
+    "These variants also accept the names in docs/settings.md; murmur's variants accept " +
+      'only those:',
     '  murmur simulate detection --compare swim:suspicionMult=4,probeInterval=500,lifeguard',
     '  murmur simulate loss --compare murmur:suspicionFactor=2 --seeds 1-100',
     '',
@@ -32,10 +33,10 @@ export function protocolsText(): string {
       ...settingLines(settings),
       '',
     ]),
-    'These three run only where they are named:',
+    'These three protocols are not part of --compare all, so name them:',
     '  murmur simulate detection --compare phi-accrual:threshold=12,cassandra,rapid:H=8,L=4',
     '',
-    'A protocol of your own is a module, see docs/scenarios.md:',
+    'To compare your own protocol, write it as a module (see docs/scenarios.md):',
     '  murmur simulate detection --compare ./mine.mjs',
   ]
   return lines.map((line) => `${line}\n`).join('')

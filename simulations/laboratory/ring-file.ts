@@ -46,7 +46,7 @@ function strangeActs({ nodes, steps, absent, past }: RingShape): FileProblem[] {
 
 function strangeFounders({ founders, nodes }: RingShape): FileProblem[] {
   if (founders <= nodes.length) return []
-  return [{ path: 'founders', says: `there are ${nodes.length} nodes only (is ${founders})` }]
+  return [{ path: 'founders', says: `there are only ${nodes.length} nodes (got ${founders})` }]
 }
 
 function namesOf(act: RingAct): NamedNode[] {

@@ -19,7 +19,7 @@ const requests = [
   v.strictObject({ kind: v.literal('cancel') }),
   v.strictObject({ kind: v.literal('cancel intent') }),
   v.strictObject({ kind: v.literal('cancel join'), node: name }),
-  v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be text') }),
+  v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be a string') }),
 ] as const
 
 const REQUESTS = requests.map(({ entries: { kind } }) => kind.literal)

@@ -36,7 +36,7 @@ export async function simulateLocks(
 function refuseGossipOptions(options: SimulateOptions, what: string): void {
   const strange = GOSSIP_ONLY.find((name) => options[name] !== undefined)
   if (strange !== undefined)
-    throw wrongUse(`${flagName(strange)} does not go with a scenario of ${what}: leave it out.`)
+    throw wrongUse(`${flagName(strange)} does not apply to a scenario of ${what}. Remove it.`)
 }
 
 async function runTrial(
@@ -62,7 +62,9 @@ function textOf(
 ): string {
   const { seed, nodes, violation, counts, agreedAfter } = trial
   const agreed =
-    agreedAfter === null ? 'not agreed' : `agreed ${(agreedAfter / 1000).toFixed(1)} s after`
+    agreedAfter === null
+      ? 'did not converge'
+      : `converged ${(agreedAfter / 1000).toFixed(1)} s after the last fault`
   const lines = [
     `${c.bold(name)}: ${nodes} nodes, ${steps.length} steps, seed ${seed}`,
     c.dim(agreed),

@@ -107,7 +107,7 @@ export function strangePlaces({ nodes, links }: Scenario): string[] {
       .filter((name) => !dcs.includes(name))
       .map((name) => {
         const near = nearest(name, dcs)
-        const hint = near === undefined ? 'the link changes nothing.' : `did you mean ${near}?`
+        const hint = near === undefined ? 'the link has no effect.' : `did you mean ${near}?`
         return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
       }),
   )
@@ -117,7 +117,12 @@ function tooMuchChurn({ steps }: ScenarioShape): FileProblem[] {
   return steps.flatMap(({ fault }, i) =>
     fault.kind !== 'churn' || fault.span / fault.every <= COMINGS_MAX
       ? []
-      : [{ path: `steps.${i}.fault.every`, says: `these are more than ${COMINGS_MAX} ends` }],
+      : [
+          {
+            path: `steps.${i}.fault.every`,
+            says: `this gives more than ${COMINGS_MAX} churn events`,
+          },
+        ],
   )
 }
 
@@ -139,9 +144,10 @@ function unknownScenario(given: string): Error {
   const near = nearest(given, [...catalogue.map(({ name }) => name), 'swarm'])
   const next =
     near === undefined
-      ? '`murmur simulate --help` lists them; one of your own is a file named *.yaml or *.json.'
+      ? '`murmur simulate --help` lists the scenarios. A scenario file must be named *.yaml or ' +
+        '*.json.'
       : `did you mean ${near}?`
-  return wrongUse(`no scenario is called ${given}: ${next}`)
+  return wrongUse(`unknown scenario ${given}: ${next}`)
 }
 
 function plansOf(nodes: ScenarioShape['nodes']): readonly PlannedNode[] {

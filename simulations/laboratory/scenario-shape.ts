@@ -17,8 +17,8 @@ const node = v.strictObject({
 })
 
 const NODES_MAX = 20_000
-export const listed = v.pipe(v.array(node), v.minLength(1, 'names nobody'))
-const count = whole(1, NODES_MAX, 'must be a number of nodes, or a list of nodes with a name each')
+export const listed = v.pipe(v.array(node), v.minLength(1, 'must not be empty'))
+const count = whole(1, NODES_MAX, 'must be a number of nodes, or a list of named nodes')
 const spread = v.strictObject({
   count,
   dcs: v.optional(names, ['dc1']),
@@ -29,7 +29,9 @@ export const NODE_FORMS = [count, spread, listed] as const
 
 const churn = kindOf(
   'churn',
-  'nodes end at random moments, one each `every` on average, and are back after `away`. `how` is `crash`, `outage`, `drain` or `leave`; without `nodes` all take part that no other step names',
+  'nodes stop at random times, on average one per `every`, and return after `away`. ' +
+    '`how` is `crash`, `outage`, `drain` or `leave`. Without `nodes`, it affects all nodes ' +
+    'that no other step names',
   {
     every: v.pipe(span, v.minValue(1, 'must be at least 1 ms')),
     away: span,
@@ -46,27 +48,34 @@ const churn = kindOf(
 export const happenings = [...faults, churn] as const
 export const HAPPENINGS: readonly string[] = [...KINDS, 'churn']
 
-export const settings = v.record(v.string(), v.unknown(), 'must be names with values')
+export const settings = v.record(
+  v.string(),
+  v.unknown(),
+  'must be a map of setting names to values',
+)
 
 export const scenarioShape = v.strictObject({
   $schema: v.exactOptional(v.pipe(v.string(), v.description('For editors; the run ignores it.'))),
-  name: v.optional(v.pipe(name, v.description('By default the name of the file.'))),
+  name: v.optional(v.pipe(name, v.description('Defaults to the name of the file.'))),
   nodes: v.lazy((given) =>
     Array.isArray(given) ? listed : typeof given === 'object' && given !== null ? spread : count,
   ),
   settled: v.optional(
     v.pipe(
       v.boolean('must be true or false'),
-      v.description('Whether the nodes that start at 0 know each other already.'),
+      v.description('Whether the nodes that start at time 0 begin as a formed cluster.'),
     ),
     false,
   ),
-  links: v.optional(v.pipe(links, v.description('How messages travel. Later entries win.')), []),
+  links: v.optional(
+    v.pipe(links, v.description('Properties of the network. Later entries override earlier ones.')),
+    [],
+  ),
   settings: v.optional(settings, {}),
   steps: v.optional(
     v.array(
       v.strictObject({
-        at: v.pipe(span, v.description('When it begins, from the start of the run.')),
+        at: v.pipe(span, v.description('Start time of the step, from the start of the run.')),
         fault: v.variant('kind', happenings),
       }),
       'must be a list of steps',
@@ -76,11 +85,16 @@ export const scenarioShape = v.strictObject({
   trouble: v.optional(
     v.pipe(
       span,
-      v.description('When the calm begins at the earliest; by default after the last step.'),
+      v.description(
+        'Earliest start of the fault-free period; by default, the end of the last step.',
+      ),
     ),
   ),
   calm: v.optional(
-    v.pipe(span, v.description('Time after the last fault at whose end all nodes must agree.')),
+    v.pipe(
+      span,
+      v.description('Length of the fault-free period, by whose end all nodes must have converged.'),
+    ),
     30_000,
   ),
 })

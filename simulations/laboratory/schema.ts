@@ -30,13 +30,14 @@ function nodesSchema() {
     return schema
   })
   return {
-    description: 'How many (n1, n2, ...), or spread over datacenters and racks, or one by one.',
+    description:
+      'A count (named n1, n2, ...), a count spread over datacenters and racks, or a list.',
     anyOf: forms,
   }
 }
 
 function settingsSchema() {
-  const profile = { enum: ['lan', 'calm', 'wan'], description: 'Settings for a kind of network.' }
+  const profile = { enum: ['lan', 'calm', 'wan'], description: 'Preset for failure detection.' }
   const others = Object.entries<Setting>(gossipSettings).flatMap(([key, setting]) => {
     const documented = documentedName(key, setting)
     const alias = { deprecated: true, description: `Deprecated alias of ${documented}.` }
@@ -47,7 +48,7 @@ function settingsSchema() {
   })
   return {
     type: 'object' as const,
-    description: 'Of the nodes; those that are not given have their defaults.',
+    description: 'Gossip settings of all nodes. Omitted settings have their defaults.',
     properties: { profile, ...Object.fromEntries(others) },
     additionalProperties: false,
   }

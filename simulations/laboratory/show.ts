@@ -13,7 +13,7 @@ export function addShow(command: Command): Command {
   const others = ['json', 'csv']
   return command
     .addOption(
-      new Option('--show <messages>', 'also what nodes said: the last 200 messages until it failed')
+      new Option('--show <messages>', 'print the last 200 messages before the failure or the end')
         .choices(['messages'])
         .conflicts(others),
     )
@@ -45,5 +45,5 @@ function secondsOf(text: string): NonNullable<Shown['during']> {
   const [, from, to] = /^(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(text) ?? []
   const span = { from: Number(from) * 1000, to: Number(to) * 1000 }
   if (span.from <= span.to) return span
-  throw new InvalidArgumentError('Give two times in seconds, such as 12-14.5.')
+  throw new InvalidArgumentError('Expected two times in seconds, such as 12-14.5.')
 }

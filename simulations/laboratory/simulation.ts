@@ -77,7 +77,9 @@ export async function simulateFile(
   const read = await readScenarioFile(file, context.cwd)
   if (read.kind !== 'scenario') {
     if (options.seeds !== undefined)
-      throw wrongUse(`--seeds: ${file} is run with one seed; murmur simulate swarm takes many.`)
+      throw wrongUse(
+        `--seeds: ${file} runs with a single seed. For many seeds, use murmur simulate swarm.`,
+      )
     const { simulateRing, simulateLocks } = await import('./ring-simulation.js')
     await (read.kind === 'ring'
       ? simulateRing(read.ring, options, context)
@@ -159,7 +161,7 @@ async function simulateAll(
   const configurations = configurationsFor(asked, only.scenario.nodes.length, modules)
   const plan = { ...only, configurations }
   for (const text of unaffected(options.set ?? [], plan.configurations))
-    context.err.write(`murmur: ${text}: give it as NAME:KEY=VALUE with --compare.\n`)
+    context.err.write(`murmur: ${text}. Set it with --compare NAME:KEY=VALUE.\n`)
   if (options.dryRun === true) {
     const { dryRunText } = await import('./dry-run.js')
     const extent = { combinations: combinations.length, seeds: seeds?.count ?? 1 }
@@ -167,7 +169,7 @@ async function simulateAll(
     return
   }
   if (!isSweep) {
-    if (options.data !== undefined) throw wrongUse('--data is for sweeps: give --seeds too.')
+    if (options.data !== undefined) throw wrongUse('--data applies only to sweeps: add --seeds.')
     return simulate(plan, options, context)
   }
   const { runSweep } = await import('./sweep/sweep.js')
@@ -210,7 +212,7 @@ async function simulate(
     context.out.write(saidText(transcript?.lines() ?? []))
     context.out.write(summaryText(plan, arms, outcome, coloursFor(context)))
   }
-  if (outcome.measures['complete'] !== true) throw new CommandFailure('stopped before the end.')
+  if (outcome.measures['complete'] !== true) throw new CommandFailure('interrupted.')
   if (!outcome.passed) throw new CommandFailure(`${plan.scenario.name} failed: see the violations.`)
 }
 

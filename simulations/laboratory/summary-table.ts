@@ -2,6 +2,8 @@
 import { measureWords, comparedIn, figureText } from '../measures/words.js'
 import { tableLines } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
+import { wrap } from '../../src/cli/terminal/clip.js'
+import { describeConclusion, describeTradeOffs } from './conclusion.js'
 import type { SimulateJson } from './outcome.js'
 import type { RehearsalPlan } from './plan.js'
 import type { Arm } from './rehearsal.js'
@@ -18,7 +20,9 @@ export function summaryText(
     '',
     ...figureLines(arms),
     ...(arms.length > 1 ? ['', ...comparisonLines(arms, colours)] : []),
+    ...(arms.length > 1 ? ['', ...legendLines(arms).map(colours.dim)] : []),
     '',
+    ...(outcome.measures['complete'] === true ? conclusionLines(plan, arms) : []),
     verdictLine(outcome, colours),
     `repeat with: ${plan.command}`,
   ]
@@ -32,7 +36,7 @@ function circumstances(plan: RehearsalPlan, arms: readonly Arm[]): string {
     ...options,
     `seed ${plan.seed}`,
     `profile ${plan.profile}`,
-    `${seconds} virtual seconds`,
+    `${seconds} simulated seconds`,
   ].join(', ')
 }
 
@@ -57,13 +61,34 @@ function comparisonLines(arms: readonly Arm[], colours: Colours): string[] {
   return [colours.dim(first), ...rest].map((line) => `  ${line}`)
 }
 
+function legendLines(arms: readonly Arm[]): string[] {
+  const rows = arms.map(({ configuration }) => [configuration.name, configuration.says])
+  return tableLines(rows).map((line) => `  ${line.trimEnd()}`)
+}
+
+/** Fixed, so that the output of a run is the same on every terminal. */
+const PARAGRAPH_COLUMNS = 80
+
+/** Compares murmur with the first other protocol, which is plain SWIM by default. */
+function conclusionLines({ figure }: RehearsalPlan, [ours, other]: readonly Arm[]): string[] {
+  if (ours === undefined) return []
+  const baseline = other && { name: other.configuration.name, summary: other.measured.summary }
+  const results = { ours: ours.measured.summary, baseline }
+  // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
+  const tradeOffs = other?.configuration.isSwim === true ? describeTradeOffs(results) : []
+  return [
+    describeConclusion(figure, results),
+    ...tradeOffs.flatMap((text) => wrap(text, PARAGRAPH_COLUMNS)),
+  ]
+}
+
 function verdictLine(
   { passed, violations, measures, traceHash }: SimulateJson,
   c: Colours,
 ): string {
   const hash = `trace ${traceHash}`
   if (measures['complete'] !== true) {
-    return `${c.yellow('STOPPED')} before its end: the figures are those of a part.  ${hash}`
+    return `${c.yellow('STOPPED')} early: the results are partial.  ${hash}`
   }
   if (passed) return `${c.green('PASSED')}  ${hash}`
   const count = `${violations.length} violation${violations.length === 1 ? '' : 's'}`

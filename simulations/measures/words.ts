@@ -9,20 +9,20 @@ export interface Worded {
 }
 
 const news = {
-  detection: 'a crash',
-  departure: 'a leave',
-  arrival: 'a join',
-  fact: 'a fact',
+  detection: 'crash',
+  departure: 'departure',
+  arrival: 'join',
+  fact: 'metadata update',
 } as const
 
 function spreadWords(name: keyof typeof news): Record<string, Worded> {
-  const known = `${news[name]} is known to`
+  const known = `${news[name]} known to`
   return {
     [`${name}FirstMs`]: { words: `${known} the first node`, unit: 'ms' },
     [`${name}MedianMs`]: { words: `${known} half of the nodes`, unit: 'ms' },
-    [`${name}P99Ms`]: { words: `${known} 99 % of them`, unit: 'ms' },
+    [`${name}P99Ms`]: { words: `${known} 99 % of the nodes`, unit: 'ms' },
     [`${name}LastMs`]: { words: `${known} the last node`, unit: 'ms' },
-    [`${name}Missed`]: { words: `nodes that never hear of ${news[name]}`, unit: 'count' },
+    [`${name}Missed`]: { words: `nodes that never learned of the ${news[name]}`, unit: 'count' },
   }
 }
 
@@ -32,33 +32,33 @@ export const measureWords: Readonly<Record<string, Worded>> = {
   ...spreadWords('departure'),
   ...spreadWords('arrival'),
   ...spreadWords('fact'),
-  wholeMs: { words: 'every node sees all others after', unit: 'ms' },
-  agreedMs: { words: 'all member tables equal, after the last fault', unit: 'ms' },
-  falseAlarms: { words: 'false alarms: healthy nodes called down', unit: 'count' },
+  wholeMs: { words: 'time until every node sees all others', unit: 'ms' },
+  agreedMs: { words: 'convergence after the last fault', unit: 'ms' },
+  falseAlarms: { words: 'false alarms: healthy nodes marked down', unit: 'count' },
   falseAlarmsAtHealthy: { words: 'of these, raised by healthy nodes', unit: 'count' },
-  troubledCalledDown: { words: 'faulty nodes called down', unit: 'count' },
+  troubledCalledDown: { words: 'impaired nodes marked down', unit: 'count' },
   suspicions: { words: 'suspicions', unit: 'count' },
   refutations: { words: 'refutations', unit: 'count' },
-  viewSizes: { words: 'cluster sizes that programs saw', unit: 'count' },
-  mostTables: { words: 'most different member tables at one time', unit: 'count' },
-  steadyBytesPerSecond: { words: 'sent by a node in a second, median', unit: 'bytes/s' },
-  bytesPerSecond: { words: 'sent by a node in a second, mean', unit: 'bytes/s' },
-  mostBytesPerSecond: { words: 'sent by a node in a second, most', unit: 'bytes/s' },
+  viewSizes: { words: 'cluster sizes reported to applications', unit: 'count' },
+  mostTables: { words: 'peak number of distinct member tables', unit: 'count' },
+  steadyBytesPerSecond: { words: 'traffic per node, median', unit: 'bytes/s' },
+  bytesPerSecond: { words: 'traffic per node, mean', unit: 'bytes/s' },
+  mostBytesPerSecond: { words: 'traffic per node, peak', unit: 'bytes/s' },
 }
 
 /** The figures in a comparison of configurations, with short names. */
 const COMPARED: readonly (readonly [key: string, short: string])[] = [
-  ['detectionMedianMs', 'known to half'],
-  ['detectionLastMs', 'to the last'],
+  ['detectionMedianMs', 'detect p50'],
+  ['detectionLastMs', 'detect max'],
   ['detectionMissed', 'missed'],
-  ['arrivalLastMs', 'arrival'],
-  ['factLastMs', 'fact'],
-  ['wholeMs', 'whole'],
-  ['agreedMs', 'agreed'],
+  ['arrivalLastMs', 'join'],
+  ['factLastMs', 'metadata'],
+  ['wholeMs', 'formed'],
+  ['agreedMs', 'converged'],
   ['falseAlarms', 'false alarms'],
   ['falseAlarmsAtHealthy', 'by healthy'],
-  ['troubledCalledDown', 'faulty down'],
-  ['steadyBytesPerSecond', 'sent'],
+  ['troubledCalledDown', 'impaired down'],
+  ['steadyBytesPerSecond', 'traffic'],
 ]
 
 /** The figures of a comparison that are not 0 or absent in all of these runs. */

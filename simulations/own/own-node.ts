@@ -39,14 +39,14 @@ export class OwnNode implements Machine<ScenarioOrder, SimulatedNews> {
     for (const member of [name, ...members]) this.believe(member, true)
     const made: unknown = this.calling('start', start)
     if (!isMachine(made))
-      throw new ProtocolError('start() returned no machine with receive() and wake()')
+      throw new ProtocolError('start() must return an object with receive() and wake()')
     this.machine = made
   }
 
   get wakeAt(): Millis {
     const at = this.machine.wakeAt
     if (typeof at === 'number' && !Number.isNaN(at)) return at
-    throw new ProtocolError(`wakeAt of ${this.name} is ${String(at)}, and must be a time`)
+    throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at)}`)
   }
 
   /** The beliefs of this node, in the form of a member table. */
@@ -72,7 +72,7 @@ export class OwnNode implements Machine<ScenarioOrder, SimulatedNews> {
     if (order.kind === 'leave') return this.heed('leave', () => machine.leave?.(now) ?? [])
     if (machine.publish === undefined)
       throw new ProtocolError(
-        `the scenario asks ${this.name} to publish, and there is no publish()`,
+        `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`,
       )
     return this.heed('publish', () => machine.publish?.(order.key, order.value, now) ?? [])
   }

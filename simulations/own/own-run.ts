@@ -154,7 +154,7 @@ export class OwnRun implements Measuring {
         // Our agents resolve their seeds again, and so find hosts that have moved.
         return this.seeds.forEach((seeds, name) => seeds.splice(0, SEEDS, ...this.seedsOf(name)))
       case 'ban':
-        throw new ProtocolError('the scenario has a ban, which only murmur knows')
+        throw new ProtocolError("the scenario has a ban, which only murmur's protocol supports")
       case 'wall':
         // These machines are given no wall clock.
         return
@@ -165,7 +165,7 @@ export class OwnRun implements Measuring {
 
   private told(by: Host, { kind, member: name, started }: SimulatedNews, at: Millis): void {
     if (!this.names.has(name))
-      throw new ProtocolError(`${by.name} tells of ${name}, and no node is called so`)
+      throw new ProtocolError(`${by.name} reported an event about the unknown node ${name}`)
     const isFormer = started !== undefined && started < (this.starts.get(name) ?? 0)
     const member = { name, generation: this.kernel.host(name).life - Number(isFormer) }
     const note = (event: Noted): void => this.recorder.told(event, by, at)

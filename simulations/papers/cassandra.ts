@@ -35,7 +35,7 @@ export const cassandra: Paper = {
     ),
   ),
   table: (of) => ({
-    head: ['', 'known to half, mean', '95 % interval', 'paper'],
+    head: ['', 'median detection, mean of runs', '95 % interval', 'paper'],
     rows: PUBLISHED.map(([phi, published], i) => {
       const some = of.slice(i * SEEDS, (i + 1) * SEEDS)
       const times = some.flatMap(({ detectionMedianMs }) => detectionMedianMs ?? [])
@@ -46,9 +46,9 @@ export const cassandra: Paper = {
   }),
   plot: { title: 'Cassandra: time to detect a crash', unit: 'seconds', here: 1, published: 3 },
   differs:
-    'The paper has no plot of this, only the rounded mean of an experiment that it does not ' +
-    'describe. Here it is the time of the median node, with the detector of the 3.x line, which ' +
-    'takes no interval above 2 s as a sample: that makes it faster than one that takes all.',
+    'The paper gives only a rounded mean and does not describe the experiment. This run ' +
+    'measures the median node, with the detector of Cassandra 3.x. That detector discards ' +
+    'intervals above 2 s, which makes it faster than one that keeps them.',
 }
 
 function seconds(ms: number | null): string {

@@ -22,8 +22,9 @@ export const lifeguard: Paper = {
     'Detection", 2018 (arXiv 1707.00788), Table IV',
   shows: 'Lifeguard raises 1.5 % of the false alarms that plain SWIM does.',
   setting:
-    '128 nodes, of which 16 stand still for 8.2 s, run for 64 ms, and so on, for 33 s. The paper: ' +
-    'every combination of 9, 6 and 8 such values, ten times, for 120 s.',
+    '128 nodes, of which 16 repeatedly pause for 8.2 s and run for 64 ms, for 33 s. The ' +
+    'paper runs every combination of 9, 6 and 8 values of these parameters, ten times, for ' +
+    '120 s.',
   runs: PUBLISHED.map(([name]) => {
     const built = stall.build(CELL, Random.from(1))
     if (built.kind === 'refused') throw new RangeError('a cell of the grid is valid')
@@ -46,10 +47,11 @@ export const lifeguard: Paper = {
   },
   plot: { title: 'Lifeguard: false alarms', unit: '% of plain SWIM', here: 2, published: 3 },
   differs:
-    'One cell and one seed are not the whole grid, and with fewer than a hundred alarms the shares ' +
-    'are rough. Healthy nodes raise none here, and 0.4 % of those of SWIM in the paper. The buddy ' +
-    'prevents more than in the paper: ours tells the accused in every message to it, not only in ' +
-    'pings. Why local health on probes prevents more is not known.',
+    "This is one cell of the paper's grid with one seed, and percentages of fewer than a " +
+    "hundred alarms are rough. Healthy nodes raise no alarms here, against 0.4 % of SWIM's " +
+    'in the paper. The buddy system prevents more than in the paper, because ours notifies ' +
+    'the suspect in every message, not only in pings. Why local health aware probes ' +
+    'prevent more is not known.',
 }
 
 function share(part = 0, whole = 0): string {

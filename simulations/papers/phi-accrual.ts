@@ -39,28 +39,29 @@ export const phiAccrual: Paper = {
   source:
     'Hayashibara, Défago, Yared and Katayama, "The phi Accrual Failure Detector", report ' +
     'IS-RR-2004-010 of JAIST, 2004, Figures 8 and 9',
-  shows: 'A higher threshold makes fewer mistakes, for little more time, up to some 8.',
+  shows: 'Up to about 8, a higher threshold gives fewer mistakes for little extra detection time.',
   setting:
-    'A heartbeat each 103.5 ms, 283 ms from Switzerland to Japan and back, a window of 1,000: as ' +
-    `in the report. 50,000 heartbeats instead of 5.8 million.`,
+    'As in the report: a heartbeat every 103.5 ms, a round trip of 283 ms (Switzerland to ' +
+    'Japan) and a window of 1,000. This run has 50,000 heartbeats instead of 5.8 million.',
   runs: [],
   table: () => {
     const found = judged()
     return {
-      head: ['phi', 'mistakes a second', 'report', 'crash detected after', 'report'],
+      head: ['phi', 'mistakes per second', 'report', 'crash detected after', 'report'],
       rows: PUBLISHED.map(([phi, mistakes, detection], i) => [
         ...[String(phi), (found[i]?.mistakes ?? 0).toFixed(3), mistakes],
         ...[`${((found[i]?.detection ?? 0) / 1000).toFixed(3)} s`, `${detection} s`],
       ]),
     }
   },
-  plot: { title: 'Phi accrual: mistakes', unit: 'mistakes a second', here: 1, published: 2 },
+  plot: { title: 'Phi accrual: mistakes', unit: 'mistakes per second', here: 1, published: 2 },
   differs:
-    'The values of the report are read from its curves, and its recorded arrivals are not to be had ' +
-    'here. Instead one heartbeat in a hundred is late, by 50 ms on average, and none is lost: that ' +
-    'is fitted to the report, so agreement up to 8 shows no more than the shape. Above 8 the report ' +
-    'is not reproduced: its times grow eightfold, which no normal distribution does (5.6 deviations ' +
-    'at 8, 8.2 at 16), and its mistakes fall with them.',
+    "The report's values are read from its curves, and its recorded trace is not " +
+    'available. Instead, one heartbeat in a hundred is late, by 50 ms on average, and none ' +
+    'is lost. This model is fitted to the report, so the agreement up to 8 confirms only ' +
+    'the shape. Above 8 the report is not reproduced: its detection times grow eightfold ' +
+    'and its mistakes fall accordingly, which a normal distribution cannot explain (5.6 ' +
+    'standard deviations at 8, 8.2 at 16).',
 }
 
 interface Judged {

@@ -21,7 +21,7 @@ export const rapidConflicts: Paper = {
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
     'Scale with Rapid", USENIX ATC 2018, Figure 11',
-  shows: "The further Rapid's watermarks are apart, the fewer processes propose a part of a cut.",
+  shows: "The further apart Rapid's watermarks are, the fewer processes propose an incomplete cut.",
   setting:
     'K = 10, and the alerts about two failures reach 1,000 processes in random order, twenty ' +
     'times: as in the paper, which also has 4, 8 and 16 failures.',

@@ -8,7 +8,7 @@ const NODES = 50
 /** Of 1,000 processes. Memberlist tells each change at once, as SWIM does here without a quiet time. */
 const ROWS = [
   [
-    'swim, each change told at once',
+    'swim, without debouncing',
     protocol('swim', { viewQuiet: '0', cutQuiet: '0' }),
     '901 (Memberlist)',
   ],
@@ -21,7 +21,9 @@ export const rapid: Paper = {
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
     'Scale with Rapid", USENIX ATC 2018, Table 1',
-  shows: 'While a cluster forms, Rapid shows applications a handful of sizes, others nearly all.',
+  shows:
+    'While a cluster forms, Rapid reports a few cluster sizes to applications; others ' +
+    'report nearly all.',
   setting: `${NODES} nodes that start at once; the paper has 1,000.`,
   runs: ROWS.map(([, configuration]) => {
     const built = bootstrap.build({ nodes: NODES }, Random.from(1))
@@ -43,8 +45,8 @@ export const rapid: Paper = {
     published: 2,
   },
   differs:
-    'In the simulator all nodes ask to join within one batch of alerts, so Rapid takes them in one ' +
-    'step; on the machines of the paper a thousand processes took half a minute and more, and the ' +
-    'seed alone counts as a size. murmur agrees on no view: it waits until its own has been quiet ' +
-    'for 1.5 s.',
+    'In the simulator, all join requests fall into one batch of alerts, so Rapid admits ' +
+    'them in one step. In the paper, a thousand processes took half a minute or more, and ' +
+    'the seed on its own counts as a size. murmur runs no consensus on views: it publishes ' +
+    'its own once that has been stable for 1.5 s.',
 }

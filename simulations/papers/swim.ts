@@ -30,10 +30,10 @@ export const swim: Paper = {
   source:
     'Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group ' +
     'Membership Protocol", DSN 2002, Figure 3(a) and section 3.1',
-  shows: 'The first detection of a crash takes 1.58 periods on average, whatever the size.',
+  shows: 'The first detection of a crash takes 1.58 periods on average, at any cluster size.',
   setting:
-    `Period 2 s, one relay, one crash a run, as in the paper; ${SEEDS} crashes of each size, where ` +
-    'the paper has one for each of 28 sizes.',
+    'As in the paper: a period of 2 s, one indirect probe, one crash per run. This run has ' +
+    `${SEEDS} crashes per size; the paper has one for each of 28 sizes.`,
   runs: PUBLISHED.flatMap(([nodes]) =>
     Array.from({ length: SEEDS }, (_, i) => {
       const built = detection.build({ nodes }, Random.from(i + 1))
@@ -54,13 +54,13 @@ export const swim: Paper = {
   }),
   plot: { title: 'SWIM: time to the first detection', unit: 'periods', here: 1, published: 3 },
   differs:
-    'The expected 1.58 is the time until some member picks the dead one. Here the rest of its ' +
-    'period is added, in which other ways are tried, and members go through a shuffled list ' +
-    'instead of picking at random.',
+    'The expected 1.58 is the time until some member probes the dead one. The time ' +
+    'measured here also includes the rest of that period, for indirect probes, and members ' +
+    'probe in shuffled round-robin order instead of at random.',
 }
 
 /** Milliseconds from the crash of a run to the first verdict. */
 function detectedAfter({ detectionFirstMs }: Summary): number {
   if (typeof detectionFirstMs === 'number') return detectionFirstMs
-  throw new RangeError('nobody detected the crash of a run')
+  throw new RangeError('no node detected the crash in one of the runs')
 }

@@ -28,15 +28,17 @@ const declared = {
     min: 1,
     max: 100,
     fraction: true,
-    why: 'A node is down above this phi (PHI of the paper): after 2.3 times so many mean intervals.',
+    why:
+      'A node is marked down above this phi (PHI in the paper): after 2.3 times this many ' +
+      'mean intervals.',
   },
-  intervalInMillis: { ...time, default: 1000, why: 'Between two rounds of gossip.' },
+  intervalInMillis: { ...time, default: 1000, why: 'Interval between gossip rounds.' },
   fd_initial_value_ms: { ...time, default: 2000, why: 'The first sample of every window.' },
-  fd_max_interval_ms: { ...time, default: 2000, why: 'Longer intervals are no samples.' },
+  fd_max_interval_ms: { ...time, default: 2000, why: 'Longer intervals are not sampled.' },
   max_local_pause_in_ms: {
     ...time,
     default: 5000,
-    why: 'A node that stood still for longer convicts nobody for as long.',
+    why: 'After a longer local pause, a node marks no peer down for this long.',
   },
 } as const satisfies Declarations
 
@@ -44,7 +46,7 @@ type Settings = Values<typeof declared>
 
 export const cassandra = builtIn({
   name: 'cassandra',
-  says: "Cassandra's gossip of heartbeats, with its exponential phi (Lakshman and Malik, 2009)",
+  says: "Cassandra's gossiped heartbeats with exponential phi (Lakshman and Malik, 2009)",
   settings: declared,
   conflicts: ({ intervalInMillis, max_local_pause_in_ms: pause }) =>
     intervalInMillis < pause
@@ -52,7 +54,9 @@ export const cassandra = builtIn({
       : [
           {
             setting: 'intervalInMillis',
-            says: `intervalInMillis: give less than max_local_pause_in_ms, ${pause}, or every round is a pause`,
+            says:
+              `intervalInMillis: must be below max_local_pause_in_ms (${pause}), or every round ` +
+              'counts as a pause',
           },
         ],
   start: (node, settings) => new Gossiper(node, settings),

@@ -26,7 +26,7 @@ const declared = {
     min: 0.5,
     max: 100,
     fraction: true,
-    why: 'A node is down from this phi on (capital Phi).',
+    why: 'A node is marked down at this phi (capital Phi).',
   },
   interval: {
     kind: 'number',
@@ -35,7 +35,7 @@ const declared = {
     min: 10,
     max: 60_000,
     fraction: true,
-    why: 'Between two heartbeats (Delta i); 100 in the report, which has two nodes.',
+    why: 'Heartbeat interval (Delta i); 100 in the report, which has two nodes.',
   },
   WS: {
     kind: 'number',
@@ -52,7 +52,7 @@ const declared = {
     min: 0,
     max: 60_000,
     fraction: true,
-    why: 'Floor of the deviation, as Akka adds it; the report has none.',
+    why: 'Minimum standard deviation, as in Akka; the report has none.',
   },
 } as const satisfies Declarations
 
@@ -60,7 +60,7 @@ type Settings = Values<typeof declared>
 
 export const phiAccrual = builtIn({
   name: 'phi-accrual',
-  says: 'heartbeats from all to all, judged by phi (Hayashibara et al., 2004)',
+  says: 'all-to-all heartbeats with a phi accrual detector (Hayashibara et al., 2004)',
   settings: declared,
   start: (node, settings) => new Heartbeats(node, settings),
 })

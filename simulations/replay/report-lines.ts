@@ -30,21 +30,21 @@ function progress({ step, steps, segment, began, at }: Report): string {
 
 function verdict(report: Report, { green, red }: Colours): string {
   const hash = `trace hash ${report.traceHash}`
-  const here = `the same up to here, ${hash}`
+  const here = `identical up to here, ${hash}`
   switch (report.stopped) {
     case 'end':
       if (report.recordedHash === report.traceHash)
-        return `${green('The same to the end')}, ${hash} as recorded.`
+        return `${green('Identical to the end')}, ${hash} as recorded.`
       return `${red('The trace hash differs')}: ${hash}, recorded ${report.recordedHash ?? '-'}.`
     case 'cut':
-      return `${green('The same to the last whole step')}, ${hash}; the file ends there.`
+      return `${green('Identical to the last complete step')}, ${hash}; the file ends there.`
     case 'damaged':
-      return `${red('The file is damaged behind this step')}; ${here}.`
+      return `${red('The file is corrupt after this step')}; ${here}.`
     case 'time':
     case 'event':
-      return `${green('The same up to here')}, ${hash}.`
+      return `${green('Identical up to here')}, ${hash}.`
     case 'difference':
-      return `${red('The next step differs from its record')}; ${here}.`
+      return `${red('The next step differs from the recording')}; ${here}.`
   }
 }
 
@@ -74,7 +74,7 @@ function evidenceLines(report: Report, colours: Colours): string[] {
     phiText(entry.phi),
     entry.detail,
   ])
-  const columns = ['Time', 'Node', 'What', 'Says', 'Phi', 'Why']
+  const columns = ['Time', 'Node', 'Event', 'Source', 'Phi', 'Reason']
   const [head = '', ...lines] = trimmedLines([columns, ...rows])
   const of = all.length > shown.length ? ` (the last ${shown.length} of ${all.length})` : ''
   return [`Evidence, oldest first${of}:`, colours.dim(head), ...lines]

@@ -72,9 +72,9 @@ export function inputWords({ input }: Pick<Replayed, 'input'>, legend: Legend): 
     case 'command':
       return commandWords(input.command)
     case 'stored':
-      return `${input.ok ? 'stored' : 'not stored'}: ticket ${input.ticket}`
+      return `${input.ok ? 'stored' : 'not stored'}: write ${input.ticket}`
     case 'closed':
-      return `stream to ${input.peer} ended: ${input.why === 'ended' ? 'closed there' : input.why}`
+      return `stream to ${input.peer} ended: ${input.why === 'ended' ? 'closed by the peer' : input.why}`
     case 'wake':
       return 'wake'
   }
@@ -127,7 +127,7 @@ function effectWords(effect: Effect<NodeEvent>, legend: Legend): string {
       return `to ${effect.to}${by}: ${wireWords(effect.bytes, legend)}`
     }
     case 'persist':
-      return `store ${effect.key}, ticket ${effect.ticket}`
+      return `store ${effect.key}, write ${effect.ticket}`
     case 'event': {
       if (isLockEvent(effect.event)) return `event ${lockWords(effect.event)}`
       const { event, about, details } = sayingOf(effect.event)

@@ -38,21 +38,21 @@ async function contentOf(file: string, cwd: string): Promise<Uint8Array> {
   try {
     return await readFile(resolve(cwd, file))
   } catch (error) {
-    throw new CommandFailure(`${file} cannot be read: ${errorText(error)}.`)
+    throw new CommandFailure(`cannot read ${file}: ${errorText(error)}.`)
   }
 }
 
 function untilOf({ until, untilEvent }: ReplayFlags, replayer: Replayer, began: number): Until {
   if (until !== undefined && untilEvent !== undefined)
-    throw wrongUse('give --until or --until-event, not both: the replay stops once.')
+    throw wrongUse('--until and --until-event cannot be combined.')
   if (untilEvent !== undefined) return { kind: 'event', event: untilEvent }
   if (until === undefined) return { kind: 'end' }
   const start = replayer.wall(began)
   if (until.kind === 'after') return { kind: 'time', wall: start + until.millis }
   if (until.wall >= start) return { kind: 'time', wall: until.wall }
   throw new CommandFailure(
-    `the file begins at ${new Date(start).toISOString()}, after that time: ` +
-      'replay the segment before it (FILE.1, FILE.2 and so on, by number).',
+    `the file begins at ${new Date(start).toISOString()}, after that time. Replay an older ` +
+      'segment (FILE.1, FILE.2 and so on).',
   )
 }
 
@@ -72,12 +72,12 @@ function stepPrinter(
 function failureOf(report: Report, { untilEvent }: ReplayFlags): string | undefined {
   const { stopped, file, step, steps, difference, recordedHash, traceHash } = report
   if (stopped === 'difference')
-    return `step ${difference?.step ?? 0} differs from its record: this build decides otherwise.`
+    return `step ${difference?.step ?? 0} differs from the recording: this build behaves differently.`
   if (stopped === 'damaged')
-    return `${file} is damaged behind step ${step}; what is above is whole.`
+    return `${file} is corrupt after step ${step}; the output above is valid.`
   if (stopped === 'time' || stopped === 'event') return undefined
   if (stopped === 'end' && recordedHash !== traceHash)
-    return `the trace hash differs from the recorded one: ${file} is not what was written.`
+    return `the trace hash differs from the recorded one: ${file} has been altered.`
   if (untilEvent === undefined) return undefined
-  return `no ${untilEvent} was told in these ${steps} steps; --trace shows what was.`
+  return `no ${untilEvent} event occurred in these ${steps} steps; --trace shows all events.`
 }

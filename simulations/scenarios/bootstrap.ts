@@ -7,7 +7,7 @@ import { named, nodesOption } from './named.js'
 
 export const bootstrap = named({
   name: 'bootstrap',
-  asks: 'how soon do nodes that all start at once see each other, and in how many steps?',
+  asks: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
   figure: 'tables',
   options: {
     nodes: nodesOption(100),
@@ -17,7 +17,7 @@ export const bootstrap = named({
       default: 0,
       min: 0,
       max: 600_000,
-      why: 'Starts are drawn from so long; 0 starts all at once.',
+      why: 'Nodes start at random times within this period; 0 starts all at once.',
     },
   },
   make: ({ nodes: count, spread }, random) => {

@@ -12,7 +12,7 @@ const STAY = 3
 
 export const churn = named({
   name: 'churn',
-  asks: 'do all nodes keep the same view while others come and go?',
+  asks: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
   options: {
     nodes: nodesOption(50, STAY + 2),
@@ -22,7 +22,7 @@ export const churn = named({
       default: 2000,
       min: 100,
       max: 600_000,
-      why: 'Time between one that goes and the next.',
+      why: 'Interval between node departures.',
     },
     span: {
       kind: 'number',
@@ -30,7 +30,7 @@ export const churn = named({
       default: 60_000,
       min: 1000,
       max: 3_600_000,
-      why: 'For how long this goes on.',
+      why: 'Duration of the churn.',
     },
   },
   make: ({ nodes: count, every, span }, random) => {

@@ -5,7 +5,7 @@ import { named, nodesOption } from './named.js'
 
 export const convergence = named({
   name: 'convergence',
-  asks: 'how soon does every node know of a join, and of a fact?',
+  asks: 'how fast do a join and a metadata update reach every node?',
   figure: 'infection',
   options: { nodes: nodesOption(100, 3) },
   make: ({ nodes: count }) => {

@@ -7,7 +7,7 @@ const RACKS = 5
 
 export const detection = named({
   name: 'detection',
-  asks: 'how soon does every survivor know of a crash?',
+  asks: 'how fast does every survivor detect a crash?',
   figure: 'detection',
   options: {
     nodes: nodesOption(100),
@@ -15,7 +15,7 @@ export const detection = named({
       kind: 'choice',
       default: 'one',
       choices: ['one', 'tenth', 'rack'],
-      why: `Who crashes: one node, every tenth, or one of ${RACKS} racks.`,
+      why: `What crashes: one node, every tenth node, or one of ${RACKS} racks.`,
     },
   },
   make: ({ nodes: count, crash }) => {

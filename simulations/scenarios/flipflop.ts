@@ -13,7 +13,7 @@ const LOST = 0.8
 
 export const flipflop = named({
   name: 'flipflop',
-  asks: 'do nodes with a one-way connection make others call healthy nodes down?',
+  asks: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
   options: {
     nodes: nodesOption(100),
@@ -21,7 +21,9 @@ export const flipflop = named({
       kind: 'choice',
       default: 'ingress',
       choices: ['ingress', 'egress'],
-      why: 'ingress: nothing arrives, 20 s on and 20 s off; egress: 80 % of what is sent is lost.',
+      why:
+        'ingress: all incoming traffic is dropped for 20 s of every 40 s. egress: 80 % of ' +
+        'outgoing packets are lost.',
     },
     faulty: {
       kind: 'number',
@@ -30,7 +32,7 @@ export const flipflop = named({
       min: 0,
       max: 50,
       fraction: true,
-      why: 'Share of the nodes that are so; at least one.',
+      why: 'Share of nodes with the fault; at least one node.',
     },
   },
   make: ({ nodes: count, fault, faulty }) => {

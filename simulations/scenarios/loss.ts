@@ -7,8 +7,7 @@ import { named, nodesOption } from './named.js'
 
 export const loss = named({
   name: 'loss',
-  asks:
-    'which nodes are wrongly called down, and how late is a crash known, if packets are ' + 'lost?',
+  asks: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
   options: {
     nodes: nodesOption(50),
@@ -26,7 +25,7 @@ export const loss = named({
       default: 60_000,
       min: 1000,
       max: 86_400_000,
-      why: 'For how long; an alarm that comes once an hour takes hours to be seen.',
+      why: 'Duration of the loss. Rare false alarms need long runs to show.',
     },
   },
   make: ({ nodes: count, loss: percent, span }) => {

@@ -52,6 +52,6 @@ export function nodesOption(count: number, min = 2, max = NODES_MAX) {
     default: count,
     min,
     max,
-    why: 'Size of the cluster.',
+    why: 'Cluster size.',
   } as const satisfies NumberSetting
 }

@@ -5,7 +5,7 @@ import { named, nodesOption } from './named.js'
 
 export const partition = named({
   name: 'partition',
-  asks: 'how soon are all tables the same again after a partition heals?',
+  asks: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
   options: {
     nodes: nodesOption(50),
@@ -15,7 +15,7 @@ export const partition = named({
       default: 60_000,
       min: 100,
       max: 3_600_000,
-      why: 'How long nothing passes between the sides.',
+      why: 'Duration of the partition.',
     },
     minority: {
       kind: 'number',
@@ -23,7 +23,7 @@ export const partition = named({
       default: 50,
       min: 1,
       max: 50,
-      why: 'Share of the nodes on the smaller side; at least one.',
+      why: 'Share of nodes on the smaller side; at least one node.',
     },
   },
   make: ({ nodes: count, span, minority }) => {

@@ -5,7 +5,7 @@ import { named, nodesOption } from './named.js'
 
 export const rolling = named({
   name: 'rolling',
-  asks: 'does a rolling restart pass without a false alarm?',
+  asks: 'does a rolling restart cause false alarms?',
   figure: 'tables',
   options: {
     nodes: nodesOption(20),
@@ -15,7 +15,7 @@ export const rolling = named({
       default: 2000,
       min: 500,
       max: 600_000,
-      why: 'Time from the drain of a node to its start.',
+      why: 'Downtime of each node.',
     },
     gap: {
       kind: 'number',
@@ -23,7 +23,7 @@ export const rolling = named({
       default: 2000,
       min: 0,
       max: 600_000,
-      why: 'Time from the start of one to the drain of the next.',
+      why: 'Delay between restarting one node and draining the next.',
     },
   },
   make: ({ nodes: count, down, gap }) => {

@@ -5,7 +5,7 @@ import { named, nodesOption } from './named.js'
 
 export const small = named({
   name: 'small',
-  asks: 'do one, two or three nodes work through a crash, a return and a leave?',
+  asks: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
   figure: 'detection',
   options: { nodes: nodesOption(3, 1, 3) },
   make: ({ nodes: count }) => {

@@ -12,7 +12,7 @@ const CALM: Millis = 20_000
 
 export const stall = named({
   name: 'stall',
-  asks: 'which healthy nodes are called down while others stop and go?',
+  asks: 'are healthy nodes marked down while other nodes pause repeatedly?',
   figure: 'alarms',
   options: {
     nodes: nodesOption(128),
@@ -22,7 +22,7 @@ export const stall = named({
       default: 16,
       min: 1,
       max: 1000,
-      why: "How many stop and go at the same times: the paper's C.",
+      why: 'Number of nodes that pause together (C in the Lifeguard paper).',
     },
     stop: {
       kind: 'number',
@@ -30,7 +30,7 @@ export const stall = named({
       default: 8192,
       min: 1,
       max: 600_000,
-      why: "How long they stand still each time: the paper's D.",
+      why: 'Length of each pause (D in the paper).',
     },
     run: {
       kind: 'number',
@@ -38,7 +38,7 @@ export const stall = named({
       default: 64,
       min: 1,
       max: 600_000,
-      why: "How long they run in between: the paper's I.",
+      why: 'Running time between pauses (I in the paper).',
     },
     span: {
       kind: 'number',
@@ -46,15 +46,15 @@ export const stall = named({
       default: 120_000,
       min: 1000,
       max: 3_600_000,
-      why: 'For how long this goes on.',
+      why: 'Duration of the fault.',
     },
     what: {
       kind: 'choice',
       default: 'sockets',
       choices: ['sockets', 'process'],
       why:
-        'What stands still: sockets, as in the paper, which holds what is sent and received ' +
-        'while timers go on; process stops all, as SIGSTOP does.',
+        'sockets blocks network I/O while timers keep running, as in the paper. process pauses ' +
+        'everything, like SIGSTOP.',
     },
   },
   make: ({ nodes: count, stalled, stop, run, span, what }) => {

@@ -14,7 +14,7 @@ const between = [
 
 export const wan = named({
   name: 'wan',
-  asks: 'do three datacenters on three continents work as one cluster?',
+  asks: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
   options: {
     nodes: nodesOption(60, 3),

@@ -24,7 +24,8 @@ export function assertNever(value: never, what = 'kind'): never {
 /** The element at an index. @throws {Bug} when the list has none there */
 export function at<T>(list: ArrayLike<T>, index: number): T {
   const value = list[index]
-  if (value === undefined) throw new Bug(`index ${index} of a list of ${list.length}`)
+  if (value === undefined)
+    throw new Bug(`index ${index} is out of bounds for length ${list.length}`)
   return value
 }
 

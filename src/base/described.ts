@@ -9,7 +9,7 @@ export function described(value: unknown): string {
       return `the ${typeof value} ${value}`
     case 'object':
       if (value === null) return 'null'
-      return 'then' in value ? 'a promise: await it' : 'an object'
+      return 'then' in value ? 'a promise (missing await?)' : 'an object'
     default:
       return `a ${typeof value}`
   }

@@ -11,7 +11,7 @@ export function parsedJson(text: string): unknown {
 
 /** The levels of nested objects and lists that a file may have. No valid file has ten. */
 export const DEEPEST = 100
-export const TOO_DEEP = `it nests more than ${DEEPEST} levels`
+export const TOO_DEEP = `it is nested more than ${DEEPEST} levels deep`
 
 /** Whether a value nests more than DEEPEST levels: a recursive walk might then run out of stack. */
 export function isTooDeep(value: unknown): boolean {

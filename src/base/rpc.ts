@@ -105,6 +105,7 @@ export function unknownStream(method: string): Error {
   return new Error(`there is no stream ${method}`)
 }
 
+/** Peers recognize this error by the start of its text, so it must not be reworded. */
 export function unknownQuestion(method: string): ServiceRefusal {
   return new ServiceRefusal(UNKNOWN_QUESTION, `there is no question ${method}`)
 }

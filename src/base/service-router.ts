@@ -36,6 +36,7 @@ export class ServiceRouter implements Service {
   }
 }
 
+/** Peers recognize this error by the start of its text, so that must not be reworded. */
 function unknown(method: string): ServiceRefusal {
   const why = `this node knows no ${method}: is it of another version, or without --kv?`
   return new ServiceRefusal(UNKNOWN_SERVICE, why)

@@ -3,17 +3,19 @@ import type { Command } from 'commander'
 import type { CommandContext } from './command-context.js'
 
 const NOTES = `
-Give FILE to all agents of the cluster with --tokens-file. They read it again whenever it changes:
-a token whose line is deleted ends within a second. The file has hashes, so it is no secret; the
-token itself is printed only this once. Commands send the token in ~/.murmur/token, or in the file
-that MURMUR_TOKEN_FILE names; --save writes it there.
+Start every agent with --tokens-file FILE. Agents reload the file when it changes, so deleting a
+line revokes its token within a second. The file holds only hashes and is not secret; the token is
+printed once. Commands send the token in ~/.murmur/token, or in the file that MURMUR_TOKEN_FILE
+names; --save stores it there.
 
-Roles: read sees everything but rows; rows is for programs that keep rows and locks; operate
-changes the ring, tags and agents. rows and operate include read.
+Roles:
+  read      view everything except rows
+  rows      read, and use rows and locks (for applications)
+  operate   read, and change the ring, tags and agents
 
 Examples:
   murmur access new /etc/murmur/tokens alice --role rows,operate --save
-  murmur access new /etc/murmur/tokens prometheus      its role is read
+  murmur access new /etc/murmur/tokens prometheus      with the default role, read
   murmur access list /etc/murmur/tokens
 `
 
@@ -26,25 +28,25 @@ interface NewOptions {
 export function accessCommand(program: Command, context: CommandContext): void {
   const access = program
     .command('access')
-    .description('the tokens of people and programs')
+    .description('manage API tokens (authentication)')
     .addHelpText('after', NOTES)
   access
     .command('new')
-    .description('make a token, and add its line to a tokens file')
-    .argument('<file>', 'the tokens file of the agents; created if it does not exist')
-    .argument('<name>', 'the owner of the token, as the log names it')
+    .description('create an API token and add its hash to a tokens file')
+    .argument('<file>', "the agents' tokens file; created if missing")
+    .argument('<name>', "the token's owner, as shown in logs")
     .option('--role <role,...>', 'read, rows or operate', 'read')
-    .option('--save', 'keep the token for the commands of this user, and print none')
-    .option('--json', 'as JSON: { file, name, roles, token }')
+    .option('--save', "store the token for this user's commands instead of printing it")
+    .option('--json', 'print JSON: { file, name, roles, token }')
     .action(async (file: string, name: string, options: NewOptions) => {
       const { addToken } = await import('./access/tokens.js')
       await addToken({ file, name, ...options }, context)
     })
   access
     .command('list')
-    .description('list the tokens of a file, or say what is wrong with it')
-    .argument('<file>', 'the tokens file of the agents')
-    .option('--json', 'as JSON: [ { name, roles, mark } ]')
+    .description('validate a tokens file and list its tokens')
+    .argument('<file>', "the agents' tokens file")
+    .option('--json', 'print JSON: [ { name, roles, mark } ]')
     .action(async (file: string, options: { json?: true }) => {
       const { listTokens } = await import('./access/tokens.js')
       await listTokens(file, options.json === true, context)

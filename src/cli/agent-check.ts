@@ -16,10 +16,12 @@ import { joinAddress } from '../base/address.js'
 
 /** Said where the agent chooses its place itself, see `neighbours.ts`. */
 const ELSEWHERE =
-  'While another agent runs here, this one takes the next free ports, and without --data-dir another data directory.'
+  'If another agent is running on this host, this one uses the next free ports and, ' +
+  'unless --data-dir is set, another data directory.'
 
 const LEFT =
-  'The node of this data directory left the ring for good. To join as a new node, start with an empty one.'
+  'The node in this data directory has permanently left the ring. To join as a new node, ' +
+  'use an empty directory.'
 
 /** The lines that `--check` prints. @throws {OperatorError} where a host has no address */
 export async function checkLines(
@@ -41,16 +43,16 @@ export async function checkLines(
   const rows: (readonly [string, string])[] = [
     ['name', name || hostname()],
     ['cluster', cluster],
-    ['place', `${dc}, ${rack}, ${tokens} tokens`],
+    ['location', `${dc}, ${rack}, ${tokens} tokens`],
     ['listens at', `${joinAddress(numeric, port)}, UDP and TCP`],
-    ['is reached at', address],
+    ['advertises', address],
     ['API', apiText(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
     ['configuration', config === '' ? 'no file' : resolve(config)],
     ['data', `${resolve(dataDir)}, ${await ownerText(dataDir)}`],
   ]
   return [
-    'An agent with these settings:',
+    'The agent would start with:',
     ...rows.map(([what, value]) => `  ${what.padEnd(14)}${value}`),
     ...notes.map((note) => `Note: ${note}`),
     'Nothing was started.',
@@ -67,7 +69,8 @@ async function withJoinCode(given: Configuration, notes: string[]): Promise<Conf
   } catch (error) {
     if (!(error instanceof OperatorError) || error.code !== 'join.unreadable') throw error
     notes.push(
-      `${inWordsOf(given.origins, error.message)} Its addresses, and the name of the cluster, are not known here.`,
+      `${inWordsOf(given.origins, error.message)} The seeds and the cluster name from the ` +
+        'join token are not shown.',
     )
     return given
   }
@@ -84,12 +87,12 @@ async function seedText(seed: string, resolver: Resolver): Promise<string> {
     const addresses = await resolvedSeed(seed, resolver)
     return addresses.join() === seed ? seed : `${seed} (${addresses.join(', ')})`
   } catch (error) {
-    return `${seed} (no address yet: ${errorText(error)})`
+    return `${seed} (not resolved: ${errorText(error)})`
   }
 }
 
 async function ownerText(dataDir: string): Promise<string> {
   const witness = await readWitness(dataDir)
-  if (witness === undefined) return 'a new node'
-  return `of the node ${witness.hostId} in the cluster ${witness.cluster}`
+  if (witness === undefined) return 'new node'
+  return `node ${witness.hostId} of cluster ${witness.cluster}`
 }

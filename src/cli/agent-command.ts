@@ -10,16 +10,18 @@ import type { CommandContext } from './command-context.js'
 import { deprecatedOption } from './deprecated-names.js'
 
 const NOTES = `
-Every flag is also a variable (--data-dir is MURMUR_DATA_DIR) and a key of the --config file
-(dataDir); flags win over variables, and variables over the file. After SIGTERM the others see at
-once that the node goes down, and it comes back as the same node. After SIGINT they forget the node
-until it starts again. A second signal ends the agent at once.
+Each setting is also an environment variable (--data-dir is MURMUR_DATA_DIR) and a key in the
+--config file (dataDir). Flags override variables, and variables override the file.
+
+Signals: on SIGTERM the agent announces that it is going down, and other nodes mark it down at once.
+On SIGINT it leaves gossip, and other nodes stop listing it until it restarts. In both cases it keeps
+its identity and its ring tokens. A second signal exits immediately.
 
 Examples:
-  murmur agent                                          alone on loopback, data in ./murmur-data
+  murmur agent                                          one node on loopback, data in ./murmur-data
   murmur agent --name db1 --bind 10.0.0.1:7946 --seeds db2.lan:7946,db3.lan:7946
   murmur agent --config /etc/murmur/agent.yaml --log-format json
-  murmur agent --config /etc/murmur/agent.yaml --check   read it, resolve its seeds, start nothing
+  murmur agent --config /etc/murmur/agent.yaml --check   validate the file and resolve its seeds
 `
 
 type Start = (flags: Record<string, unknown>, context: CommandContext) => Promise<void>
@@ -37,15 +39,15 @@ export function agentCommand(
 ): void {
   const command = program
     .command('agent')
-    .description('run one agent in the foreground')
+    .description('run an agent in the foreground')
     .optionsGroup('Flags:')
     .addHelpText('after', NOTES)
   const settings = Object.entries<Setting>(agentSettings)
   for (const [key, setting] of settings)
     command.addOption(flagOf(documentedName(key, setting), setting))
   command
-    .addOption(new Option('--check', 'say what the agent would do with these settings, and end'))
-    .addOption(new Option('--help-all', "show the protocol's own numbers too"))
+    .addOption(new Option('--check', 'validate and print the settings without starting the agent'))
+    .addOption(new Option('--help-all', 'also show advanced settings'))
     .on('option:help-all', () => printWholeHelp(command))
     .action((flags: Record<string, unknown>) => start(flags, context))
   for (const [key, setting] of settings) {

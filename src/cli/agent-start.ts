@@ -44,5 +44,5 @@ export async function startAgent(
 function complaint(problems: readonly string[]): string {
   const count = problems.length === 1 ? 'one setting is' : `${problems.length} settings are`
   const lines = problems.map((problem) => `  ${problem}`)
-  return [`${count} not valid, nothing was started:`, ...lines].join('\n')
+  return [`${count} invalid; the agent was not started:`, ...lines].join('\n')
 }

@@ -8,11 +8,14 @@ export interface QueryOptions {
 }
 
 export function apiOption(): Option {
-  return new Option('--api <HOST:PORT>', 'the agent to ask; a URL or a name such as n2')
+  return new Option(
+    '--api <HOST:PORT>',
+    "agent to contact: an address, a URL, or a local agent's name such as n2",
+  )
 }
 
 export function jsonOption(): Option {
-  return new Option('--json', 'as JSON; the shape is in docs/api.md and stable')
+  return new Option('--json', 'print JSON (stable; see docs/api.md)')
 }
 
 /** What a command does, by the functions of a module. @param args the arguments, without the options */
@@ -30,7 +33,8 @@ export function actionOf<Module, Options extends object>(
   return async (...given) => {
     // Commander gives the command last, after arguments of which there may be any number.
     const command = given.at(-1)
-    if (!(command instanceof Command)) throw new TypeError('an action without its command')
+    if (!(command instanceof Command))
+      throw new TypeError('commander called an action without its command')
     await work(await load(), command.opts<Options & QueryOptions>(), command.args)
   }
 }

@@ -100,7 +100,9 @@ export function ownContext(): CommandContext {
       try {
         return process.cwd()
       } catch {
-        throw new CommandFailure('The working directory was deleted: change into another one.')
+        throw new CommandFailure(
+          'The working directory has been deleted. Change to another directory.',
+        )
       }
     },
     wall: () => Date.now(),

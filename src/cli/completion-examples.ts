@@ -5,7 +5,7 @@
 
 export const COMPLETION_EXAMPLES = `
 Examples:
-  source <(murmur completion bash)                                   for this shell
-  murmur completion zsh > ~/.murmur.zsh                              and source it in ~/.zshrc
+  source <(murmur completion bash)                                   for the current shell
+  murmur completion zsh > ~/.murmur.zsh                              then source it in ~/.zshrc
   murmur completion fish > ~/.config/fish/completions/murmur.fish
 `

@@ -52,7 +52,7 @@ export async function addCompletion(
   for (const name of ['lock', 'explain']) offer(name, locks, 'name')
   offer('on', ['member.*', ...EVENTS], 'event')
   const completion = program.commands.find((command) => command.name() === 'completion')
-  completion?.description('print the completion script of a shell')
+  completion?.description('print a shell completion script')
   completion?.addHelpText('after', COMPLETION_EXAMPLES)
   // The library's script for bash evaluates the line, and that for zsh a part of it.
   completion?.action((shell: string) => {

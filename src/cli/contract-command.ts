@@ -6,11 +6,11 @@ import type { ContractOptions } from './kv/contract.js'
 import { whole } from './numbers.js'
 
 const NOTES = `
-The engine must be empty, and is empty again afterwards. A module gets a fresh directory for each rule.
-For the last rule a second process writes, and is killed.
-docs/engines.md says how to write an engine.
+The engine must be empty, and is left empty. A module gets a fresh directory for each rule. The last
+rule tests durability by killing a second process while it writes. See docs/engines.md for how to
+write an engine.
 
-Exits 0 when all rules hold, 1 when one does not, 2 when the engine cannot be tried.
+Exit code: 0 if all rules pass, 1 if one fails, 2 if the engine cannot be tested.
 
 Examples:
   murmur contract ./sqlite.mjs
@@ -21,16 +21,16 @@ Examples:
 export function contractCommand(program: Command, context: CommandContext): void {
   program
     .command('contract')
-    .description('try an engine for rows, and say what it fails in')
-    .argument('<engine>', 'what murmur agent --storage is to be given: a module, or unix:PATH')
+    .description('run the conformance tests against a storage engine')
+    .argument('<engine>', 'a module or unix:PATH, as for murmur agent --storage')
     .option(
       '--key-bytes <N>',
-      'the longest key that the engine has to take: that of your longest row, and 74 bytes',
+      'longest key to test: your longest row key plus 74 bytes',
       whole(1, KEY_BYTES),
       KEY_BYTES,
     )
-    .option('--json', 'as JSON: [ { rule, problem } ], problem null where the rule holds')
-    .addOption(new Option('--until-killed <DIRECTORY>', 'only write').hideHelp())
+    .option('--json', 'print JSON: [ { rule, problem } ]; problem is null if the rule passes')
+    .addOption(new Option('--until-killed <DIRECTORY>', 'internal: write until killed').hideHelp())
     .addHelpText('after', NOTES)
     .action(async (engine: string, options: ContractOptions) => {
       const { tryEngine, writeUntilKilled } = await import('./kv/contract.js')

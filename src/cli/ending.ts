@@ -1,6 +1,6 @@
 /** How one call of the command ends: with an exit code, and one sentence on stderr where it failed. */
 import { CommanderError } from 'commander'
-import { joinMessages, msg, type MessageText } from '../base/message.js'
+import { command, joinMessages, msg, type MessageText } from '../base/message.js'
 import { OperatorError } from '../agent/failure.js'
 import { AgentAbsent, CommandFailure, FAILED, WRONG_USE } from './failure.js'
 import { printLine, type CommandContext } from './command-context.js'
@@ -64,7 +64,7 @@ function misuse(error: CommanderError): Failure {
   const what = said.replace(/ *\(Did you mean .*\?\)/, '').replace(/\.$/, '')
   const next =
     near === null
-      ? 'see `murmur --help`, or --help after the command'
+      ? msg`See ${command('--help')}, or add --help after the command.`
       : `did you mean ${near[1] ?? ''}?`
-  return { sentence: `${what}${near === null ? ': ' : ', '}${next}`, exitCode: WRONG_USE }
+  return { sentence: msg`${what}${near === null ? '. ' : ', '}${next}`, exitCode: WRONG_USE }
 }

@@ -33,16 +33,16 @@ export class AgentAbsent extends CommandFailure {
   constructor(
     url: string,
     what: string,
-    start: MessageText = msg`start one with ${command('agent')} or ${command('local up')}`,
+    start: MessageText = msg`Start one with ${command('agent')} or ${command('local up')}`,
   ) {
-    super(msg`${what}: ${start}, or name another with --api HOST:PORT.`)
+    super(msg`${what}. ${start}, or use another agent with --api HOST:PORT.`)
     this.url = url
     this.what = what
   }
 
   /** The same, where this very agent can be started by a command. */
-  startedBy(line: string): AgentAbsent {
-    return new AgentAbsent(this.url, this.what, `start it with \`${line}\``)
+  startedBy(restart: MessageText): AgentAbsent {
+    return new AgentAbsent(this.url, this.what, msg`Start it with ${restart}`)
   }
 }
 
@@ -60,5 +60,5 @@ export function wrongUse(sentence: MessageText): CommandFailure {
  */
 export function bugReport(thrown: unknown): string {
   const what = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
-  return `murmur: an error that nobody foresaw ended it; please report these lines.\n${what}\n`
+  return `murmur: internal error. Please report it with the following lines.\n${what}\n`
 }

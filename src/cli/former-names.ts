@@ -3,19 +3,20 @@
  * and the agent before the command. The answer is what to type instead.
  */
 import { Command, type ParseOptions } from 'commander'
+import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
 import { joinAddress } from '../base/address.js'
-import { shellWord } from '../base/shell-word.js'
 import { wrongUse } from './failure.js'
 
 interface Equivalent {
   /** What to type after `murmur`; a word in capitals is for the user to fill in. */
   readonly type: string
-  readonly note?: string
+  readonly note?: MessageText
 }
 
 const REMOVE: Equivalent = {
   type: 'remove NODE',
-  note: 'the others then copy its rows; without a ring it is `murmur forget NODE`',
+  note: msg`other nodes then stream its ranges; without a ring, use
+      ${commandPart('forget NODE')}`,
 }
 
 const TAG_SET: Equivalent = { type: 'tag set KEY=VALUE' }
@@ -31,44 +32,50 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
   // nodetool
   removenode: REMOVE,
   assassinate: REMOVE,
-  stopdaemon: { type: 'drain NODE', note: 'its agent ends, and comes back as the same node' },
-  move: { type: 'rebalance', note: 'it chooses the tokens' },
+  stopdaemon: { type: 'drain NODE', note: 'the agent stops, and keeps its identity for a restart' },
+  move: { type: 'rebalance', note: 'tokens are chosen automatically' },
   netstats: { type: 'moves' },
-  compactionstats: { type: 'moves', note: 'it shows what is being copied' },
-  tpstats: { type: 'info', note: 'there are no thread pools; health says whether it keeps up' },
-  getseeds: { type: 'gossipinfo --json', note: 'the seeds are under `seeds`' },
+  compactionstats: { type: 'moves', note: 'it shows streaming progress' },
+  tpstats: { type: 'info', note: 'there are no thread pools; the health command reports overload' },
+  getseeds: { type: 'gossipinfo --json', note: 'see the field `seeds`' },
   getendpoints: { type: 'endpoints KEYSPACE KEY' },
-  tablestats: { type: 'status', note: 'Load is the size of the rows of a node' },
+  tablestats: { type: 'status', note: "Load is the size of a node's rows" },
   statusgossip: { type: 'info' },
   listsnapshots: { type: 'snapshot list FILE' },
   setlogginglevels: { type: 'config set --node NODE logLevel LEVEL' },
   getlogginglevels: { type: 'config get --node NODE logLevel' },
   setstreamthroughput: {
     type: 'config set --node NODE streamThroughput MIB',
-    note: 'in MiB a second, where nodetool counts megabits',
+    note: 'in MiB/s, not in megabits as in nodetool',
   },
   getstreamthroughput: { type: 'config get --node NODE streamThroughput' },
   // serf
   members: NODES,
   monitor: { type: 'events' },
-  'force-leave': { type: 'forget NODE', note: 'a member of a ring: `murmur remove NODE`' },
+  'force-leave': {
+    type: 'forget NODE',
+    note: msg`for a ring member, use ${commandPart('remove NODE')}`,
+  },
   tags: TAG_SET,
   'tags -set': TAG_SET,
   'tags -delete': { type: 'tag delete KEY' },
-  rtt: { type: 'gossipinfo --json', note: 'the times are under `rtt`' },
+  rtt: { type: 'gossipinfo --json', note: 'see the field `rtt`' },
   event: NONE,
   query: NONE,
   keygen: { type: 'key new FILE' },
-  keys: { type: 'key status', note: 'keys are changed in the keyring of each host' },
+  keys: { type: 'key status', note: 'to change keys, edit the keyring on each host' },
   reachability: { type: 'health --all' },
   // etcdctl, and whoever lists nodes
   nodes: NODES,
   member: NODES,
   'member add': {
     type: 'cluster join-token',
-    note: 'it shows how to start the agent of the new host, which joins by itself',
+    note: 'it prints the command that starts and joins the new agent',
   },
-  'member remove': { type: 'remove NODE', note: 'while it is up: `murmur decommission NODE`' },
+  'member remove': {
+    type: 'remove NODE',
+    note: msg`if the node is up, use ${commandPart('decommission NODE')}`,
+  },
   endpoint: { type: 'health --all' },
   'endpoint status': { type: 'describecluster' },
   elect: { type: 'lock NAME -- COMMAND' },
@@ -100,15 +107,22 @@ export function formerNames(program: Command): void {
   }
 }
 
-function answerTo(typed: readonly string[]): string {
+/** A command exactly as the user should type it: it already has the flags that it needs. */
+function commandLine(words: readonly string[]): MessageText {
+  return remoteCommand('', ...words)
+}
+
+function answerTo(typed: readonly string[]): MessageText {
   const { name, here, words } = equivalentOf(typed) ?? {
     name: typed[0] ?? '',
     here: NONE,
     words: '',
   }
-  if (words === '') return `There is no \`${name}\` here; \`murmur --help\` lists what there is.`
-  const note = here.note === undefined ? '' : ` (${here.note})`
-  return `\`${name}\` is \`murmur ${words}\` here${note}.`
+  if (words === '')
+    return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
+      commands.`
+  const note = here.note === undefined ? '' : msg` (${here.note})`
+  return msg`Instead of \`${name}\`, use ${commandPart(words)}${note}.`
 }
 
 interface Found {
@@ -168,7 +182,7 @@ const BEFORE: ReadonlyMap<string, 'host' | 'port' | 'login' | 'api'> = new Map([
  * What to say to a call such as `-h HOST -p PORT COMMAND`; undefined for all others. A `-h` without a
  * host and a command after it asks for help.
  */
-function hostFirst(args: readonly string[], program: Command): string | undefined {
+function hostFirst(args: readonly string[], program: Command): MessageText | undefined {
   const given = new Map<string | undefined, string>()
   let next = 0
   for (;;) {
@@ -180,31 +194,31 @@ function hostFirst(args: readonly string[], program: Command): string | undefine
   }
   // etcdctl takes several endpoints.
   const [first] = given.get('api')?.split(',') ?? []
-  const api = first === undefined ? apiOf(given.get('host'), given.get('port')) : shellWord(first)
+  const api = first ?? apiOf(given.get('host'), given.get('port'))
   const isCommand = called(program, [given.get('host') ?? '']) !== program
   if (api === undefined || isCommand) return undefined
   const rest = args.slice(next)
-  const words = equivalentOf(rest)?.words ?? rest.map(shellWord).join(' ')
-  const asks = called(program, words.split(' ')).options.some(({ long }) => long === '--api')
+  const words = equivalentOf(rest)?.words.split(' ') ?? rest
+  const asks = called(program, words).options.some(({ long }) => long === '--api')
   if (!asks) return undefined
-  return `The agent to ask is named after the command here: \`murmur ${withFlags(words, `--api ${api}`)}\`.`
+  return msg`Name the agent after the command: ${commandLine(withFlags(words, ['--api', api]))}.`
 }
 
 /** What to say to `--json status`; undefined for all other calls. */
-function flagsFirst(args: readonly string[], program: Command): string | undefined {
+function flagsFirst(args: readonly string[], program: Command): MessageText | undefined {
   const at = args.findIndex((word) => !word.startsWith('-'))
   const command = called(program, args.slice(Math.max(at, 0)))
   const flags = args.slice(0, Math.max(at, 0))
   const knows = (flag: string): boolean =>
     command.options.some(({ long, short }) => flag === long || flag === short)
   if (command === program || flags.length === 0 || !flags.every(knows)) return undefined
-  const words = withFlags(args.slice(at).map(shellWord).join(' '), flags.join(' '))
-  return `Flags stand after the command here: \`murmur ${words}\`.`
+  const words = withFlags(args.slice(at), flags)
+  return msg`Put flags after the command: ${commandLine(words)}.`
 }
 
-/** What follows `--` belongs to another program, unless that stands within quotes. */
-function withFlags(words: string, flags: string): string {
-  return words.replace(/^(?:'[^']*'|\\.|[^'\\])*?(?= -- |$)/, (own) => `${own} ${flags}`)
+/** Inserts flags before `--`, because what follows it belongs to another program. */
+function withFlags(words: readonly string[], flags: readonly string[]): readonly string[] {
+  return words.toSpliced(words.includes('--') ? words.indexOf('--') : words.length, 0, ...flags)
 }
 
 /** The value for `--api`; undefined where neither is given, or the port is no number. */

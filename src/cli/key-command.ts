@@ -5,20 +5,20 @@ import { jsonOption } from './asking.js'
 import { query } from './queries/query.js'
 
 const NOTES = `
-A keyring is a file that is the same for all agents of a cluster: murmur agent --keyring FILE. Its
-first key encrypts, and all its keys decrypt. Whoever can read the file can be a full member of the
-cluster: give it mode 0600, and never put it into a repository.
+All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key
+encrypts, and all its keys decrypt. Anyone who can read the file can join the cluster as a full
+member, so give it mode 0600 and never commit it to a repository.
 
 Examples:
-  murmur key new /etc/murmur/keyring      a keyring; where there is one, a further key at its end
-  murmur key check /etc/murmur/keyring    its keys by their marks, or what is wrong with it
-  murmur key status                       which agent has which keys, and what is next
+  murmur key new /etc/murmur/keyring      create a keyring, or append a key to an existing one
+  murmur key check /etc/murmur/keyring    validate it and list its key fingerprints
+  murmur key status                       show each agent's keys and the next rotation step
 `
 
 const STATUS_NOTES = `
-The first key of a node encrypts, and all its keys decrypt. The four digits after an id follow from
-the key: if they differ, the keys differ. At the end the command says what is needed for the next
-step of turning encryption on, or of an exchange of keys.
+A node's first key encrypts, and all its keys decrypt. The four digits after a key ID are the key's
+fingerprint: if they differ, the keys differ. The output ends with the next step for enabling
+encryption or rotating the key.
 
 Examples:
   murmur key status
@@ -28,20 +28,26 @@ Examples:
 export function keyCommand(program: Command, context: CommandContext): void {
   const key = program
     .command('key')
-    .description('the keys that encrypt messages between agents')
+    .description('manage the keys that encrypt traffic between agents')
     .addHelpText('after', NOTES)
-  onFile(key, context, 'new', 'make a keyring, or add a key to one', async (file, json) => {
+  onFile(key, context, 'new', 'create a keyring, or add a key to one', async (file, json) => {
     const { addKey } = await import('./key/keyring-work.js')
     return addKey(file, json)
   })
-  onFile(key, context, 'check', 'say what is in a keyring, never the keys', async (file, json) => {
-    const { checkKeyring } = await import('./key/keyring-work.js')
-    return checkKeyring(file, json)
-  })
+  onFile(
+    key,
+    context,
+    'check',
+    'validate a keyring and list its key fingerprints',
+    async (file, json) => {
+      const { checkKeyring } = await import('./key/keyring-work.js')
+      return checkKeyring(file, json)
+    },
+  )
   query<object>(
     key,
     'status',
-    'which agent has which keys, and the next step',
+    "show each agent's keys and the next rotation step",
     async (_, options) => {
       const { keyStatus } = await import('./queries/key-status.js')
       await keyStatus(options, context)
@@ -60,7 +66,7 @@ function onFile(
   key
     .command(name)
     .description(description)
-    .argument('<file>', 'the keyring')
+    .argument('<file>', 'the keyring file')
     .addOption(jsonOption())
     .action(async (file: string, options: { json?: true }) => {
       context.out.write(`${await work(file, options.json === true)}\n`)

@@ -7,8 +7,7 @@ import type { FileOptions, KvOptions } from './kv/options.js'
 import type { CommandContext } from './command-context.js'
 
 const NOTES = `
-Agents that were started with --kv keep the rows; the keyspace says how many copies there are of
-each.
+Rows are stored by agents started with --kv. The keyspace sets the replication factor.
 
 Examples:
   murmur keyspace create shop --replication dc1=3
@@ -21,11 +20,10 @@ Examples:
 `
 
 const FILE_NOTES = `
-In a .csv or .tsv file, as spreadsheets save it, the first column is the key and the rest the
-value, without the quotes around it. In any other file each line is a key, and its value is the
-number of the line. Empty lines are skipped; if a key comes twice, the last line counts. If the
-file leaves something open, the command says before it writes what it assumes, and which flag
-changes it.
+In a .csv or .tsv file, the first column is the key and the rest of the line is the value, without
+enclosing quotes. In any other file, each line is a key and its line number is the value. Empty lines
+are skipped. If a key occurs twice, the last line wins. If the format is ambiguous, the command prints
+its assumption, and the flag that overrides it, before it writes.
 
 Examples:
   murmur kv import shop prices.csv --header --columns name,price
@@ -35,13 +33,13 @@ Examples:
 export function kvCommand(program: Command, context: CommandContext): void {
   const kv = program
     .command('kv')
-    .description('rows of the built-in key-value store')
+    .description('use the built-in key-value store')
     .addHelpText('after', NOTES)
-  const keyspace = new Argument('<keyspace>', 'the keyspace of the row')
+  const keyspace = new Argument('<keyspace>', 'the keyspace')
   withFencingToken(sub(kv, 'put', 'write a row'))
     .addArgument(keyspace)
-    .argument('<key>', 'its key')
-    .argument('<value>', 'its value')
+    .argument('<key>', "the row's key")
+    .argument('<value>', 'the value to write')
     .addOption(seen())
     .action(async (space: string, key: string, value: string, options: KvOptions) => {
       const { putRow } = await import('./kv/rows.js')
@@ -49,41 +47,41 @@ export function kvCommand(program: Command, context: CommandContext): void {
     })
   withFencingToken(sub(kv, 'get', 'read a row'))
     .addArgument(keyspace)
-    .argument('<key>', 'its key')
+    .argument('<key>', "the row's key")
     .action(async (space: string, key: string, options: KvOptions) => {
       const { getRow } = await import('./kv/rows.js')
       await getRow(space, key, options, context)
     })
   withFencingToken(sub(kv, 'delete', 'delete a row'))
     .addArgument(keyspace)
-    .argument('<key>', 'its key')
+    .argument('<key>', "the row's key")
     .addOption(seen())
     .action(async (space: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./kv/rows.js')
       await deleteRow(space, key, options, context)
     })
   kv.command('replicas')
-    .description('which version of a row each replica has')
+    .description("show each replica's version of a row")
     .addOption(apiOption())
     .addOption(jsonOption())
     .addArgument(keyspace)
-    .argument('<key>', 'its key')
+    .argument('<key>', "the row's key")
     .action(async (space: string, key: string, options: KvOptions) => {
       const { printReplicas } = await import('./kv/rows.js')
       await printReplicas(space, key, options, context)
     })
-  ofFile(sub(kv, 'import', 'write every row of a file'))
+  ofFile(sub(kv, 'import', 'write all rows of a file'))
     .addArgument(keyspace)
-    .argument('<file>', 'a word list, or a CSV; - reads standard input')
+    .argument('<file>', 'a CSV or TSV file or a list of keys; - for standard input')
     .addHelpText('after', FILE_NOTES)
     .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
       const { importFile } = await import('./kv/load.js')
       const { closeSource } = await import('./kv/source.js')
       await importFile(space, file, options, context).finally(() => closeSource(file, context))
     })
-  ofFile(sub(kv, 'verify', 'check that every row of a file is in the keyspace'))
+  ofFile(sub(kv, 'verify', 'check that all rows of a file are stored'))
     .addArgument(keyspace)
-    .argument('<file>', 'what was imported, with the same flags')
+    .argument('<file>', 'the imported file; pass the same format flags as for the import')
     .addHelpText('after', FILE_NOTES)
     .action(async (space: string, file: string, options: KvOptions & FileOptions) => {
       const { verifyFile } = await import('./kv/load.js')
@@ -94,29 +92,26 @@ export function kvCommand(program: Command, context: CommandContext): void {
 
 function seen(): Option {
   return new Option(
-    '--seen <STAMP>',
-    'write after this stamp: the `seen` of an earlier --json answer',
+    '--seen <TIMESTAMP>',
+    'order the write after this timestamp: the `seen` field of an earlier --json response',
   )
 }
 
 function withFencingToken(command: Command): Command {
-  const description = 'act as the holder of this lock; the row then rejects lower tokens'
+  const description = 'act as the holder of this lock; the row then rejects lower fencing tokens'
   return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
 }
 
 /** Adds the options that say how the file of a command is to be read. */
 function ofFile(command: Command): Command {
   return command
-    .option('--header', 'the first row names the columns')
-    .option('--no-header', 'the first row is one like the others')
-    .option('--columns <KEY,VALUE>', 'which two of more columns, by number from 1 or by name')
-    .option('--delimiter <CHARACTER>', 'what parts the columns; none for a list of words')
-    .option(
-      '--escapes',
-      'a backslash escapes, as Cassandra, PostgreSQL and MySQL export: \\t, \\n, \\\\',
-    )
-    .option('--no-escapes', 'a backslash is a character like others')
-    .option('--encoding <NAME>', 'of a file that is neither UTF-8 nor UTF-16, e.g. windows-1252')
+    .option('--header', 'the first line holds column names')
+    .option('--no-header', 'the first line holds data')
+    .option('--columns <KEY,VALUE>', 'key and value columns, by name or by number from 1')
+    .option('--delimiter <CHARACTER>', 'column separator; none for a list of keys')
+    .option('--escapes', 'decode \\t, \\n and \\\\, as exported by Cassandra, PostgreSQL and MySQL')
+    .option('--no-escapes', 'treat backslashes as ordinary characters')
+    .option('--encoding <NAME>', 'file encoding other than UTF-8 or UTF-16, such as windows-1252')
 }
 
 function sub(kv: Command, name: string, description: string): Command {

@@ -15,14 +15,13 @@ const portOf = whole(1024, 65535)
 const secondsOf = seconds(0.1, 86400)
 
 const NOTES = `
-Agents are named n1, n2, ... and run in sessions of their own; their data and logs are in DIR/nX.
-n1 uses the ports 7946 (gossip) and 7980 (API), n2 7947 and 7981, and so on; --base-port moves
-them.
+Agents are named n1, n2, ... and run as separate processes, with data and logs in DIR/NAME. n1 uses
+ports 7946 (gossip) and 7980 (API), n2 uses 7947 and 7981, and so on; --base-port shifts them all.
 
 Examples:
-  murmur local up --watch          five agents, shown live; Ctrl-C ends them
-  murmur local up -n 3 --detach    three agents that stay
-  murmur local kill n3             then: murmur explain n3
+  murmur local up --watch          five agents with a live view; Ctrl-C stops them
+  murmur local up -n 3 --detach    three agents in the background
+  murmur local kill n3             crash n3, then try: murmur explain n3
   murmur local restart n3
   murmur local down
 `
@@ -30,20 +29,20 @@ Examples:
 export function localCommand(program: Command, context: CommandContext): void {
   const local = program
     .command('local')
-    .description('a real cluster of agents on this machine, for development')
+    .description('run a development cluster on this machine')
     .addHelpText('after', NOTES)
   upCommand(local, context)
   withDir(local.command('down'))
-    .description('stop all agents; their data stays')
+    .description('stop all agents and keep their data')
     .action(async ({ dir }: LocalOptions) => (await workIn(dir, context)).down())
-  named(local, context, 'kill', 'end agents with SIGKILL, as a crash would', (work, names) =>
+  named(local, context, 'kill', 'kill agents with SIGKILL to simulate a crash', (work, names) =>
     work.kill(names),
   )
   named(
     local,
     context,
     'restart',
-    'start agents again, stopping them first if they run',
+    'start agents again, stopping them first if necessary',
     (work, names) => work.restart(names),
   )
   addCommand(local, context)
@@ -52,14 +51,18 @@ export function localCommand(program: Command, context: CommandContext): void {
 
 function upCommand(local: Command, context: CommandContext): void {
   withDir(local.command('up'))
-    .description('start a cluster and stay with it until Ctrl-C')
-    .option('-n, --nodes <N>', 'how many agents (default: as many as there were, else 5)', countOf)
-    .option('--base-port <P>', 'gossip port of n1 (default: as before, else 7946)', portOf)
-    .option('-d, --detach', 'return when all agents see each other; the agents keep running')
-    .option('-w, --watch', 'show the cluster live')
-    .option('--expect <N>', 'the first N agents found the ring, later ones join it', countOf)
-    .option('--secure', 'encrypt the messages between the agents, with a keyring in DIR/keyring')
-    .option('--for <SECONDS>', 'end by itself after so long and print the final status', secondsOf)
+    .description('start a cluster and run it until Ctrl-C')
+    .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', countOf)
+    .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', portOf)
+    .option('-d, --detach', 'return once the cluster has formed, and leave it running')
+    .option('-w, --watch', 'show a live view of the cluster')
+    .option(
+      '--expect <N>',
+      'bootstrap the ring with the first N agents; later ones join it',
+      countOf,
+    )
+    .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
+    .option('--for <SECONDS>', 'stop after this time and print the final status', secondsOf)
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', UP_EXAMPLES)
@@ -81,7 +84,7 @@ Examples:
 
 function addCommand(local: Command, context: CommandContext): void {
   withDir(local.command('add'))
-    .description('start one more agent, and wait until it owns a part of the ring')
+    .description('start another agent and wait until it has joined the ring')
     .argument('[flags...]', 'after --: flags for this agent, such as --rack rack2')
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', ADD_EXAMPLES)
@@ -92,19 +95,19 @@ function addCommand(local: Command, context: CommandContext): void {
 }
 
 const ADD_EXAMPLES = `
-The agent joins by itself. If there is a ring, each new record is shown meanwhile. Ctrl-C ends the
-waiting, not the agent. The agent also gets the flags of local up -- ...
+The agent joins automatically and inherits the agent flags of murmur local up. If there is a ring,
+the command prints each new epoch while it waits. Ctrl-C stops waiting and leaves the agent running.
 
 Examples:
   murmur local add
   murmur local add -- --rack rack2 --tokens 32
-  murmur local add -- --replace n3        in the place of n3, which is dead
+  murmur local add -- --replace n3        replace the dead node n3
 `
 
 function listCommand(local: Command, context: CommandContext): void {
   withDir(local.command('list'))
-    .description('the agents, whether they run, and where they listen')
-    .option('--json', 'as JSON: [ { name, pid, running, bind, api, dataDir } ]')
+    .description('list the agents with their state and addresses')
+    .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
     .action(async (options: LocalOptions & { json?: true }) => {
       const work = await workIn(options.dir, context)
       work.list(options.json === true)
@@ -127,7 +130,7 @@ function named(
 }
 
 function withDir(command: Command): Command {
-  return command.option('--dir <DIR>', 'where the cluster keeps everything', LOCAL_DIR)
+  return command.option('--dir <DIR>', 'directory of the local cluster', LOCAL_DIR)
 }
 
 async function workIn(dir: string, context: CommandContext): Promise<LocalWork> {

@@ -14,56 +14,56 @@ export function lockCommands(program: Command, context: CommandContext): void {
 }
 
 const LOCK_NOTES = `
-The command gets the name of the lock in MURMUR_LOCK, and its fencing token in MURMUR_TOKEN: a
-number that grows from grant to grant, with which a store can refuse late writes of a former
-holder. Others get the lock as soon as the command ends. If only murmur is killed, the command
-keeps the lock while it runs. If the lock is lost, the command gets SIGTERM, and SIGKILL 0.8 s
-later: only then can others have it.
+The command receives the lock's name in MURMUR_LOCK and its fencing token in MURMUR_TOKEN. The token
+increases with every grant, so a store can use it to reject late writes from a former holder.
 
-The timers of several hosts begin at slightly different times. With --keep whoever comes last still
-finds the lock taken: give more than their clocks differ by, and less than the time between two runs.
+The lock is released when the command exits, even if murmur itself was killed before that. If the
+lock is lost, the command receives SIGTERM, then SIGKILL after 0.8 s, before anyone else gets it.
 
-Exit status: that of the command, or 128 plus the number of the signal that ended it;
-  75   the lock was not free in time (-E sets another code): the command did not run
-  125  no agent answers, the agent refuses, or the lock was lost
-  126  the command cannot be run
-  127  there is no such command
-  2    wrong use
+For a scheduled job on several hosts, use --keep so that a host whose timer fires late still finds
+the lock held. Choose a time longer than the clock skew and shorter than the interval between runs.
+
+Exit code: that of the command, or 128 plus the number of the signal that killed it, or:
+  75   the lock was not acquired in time, so the command did not run (change it with -E)
+  125  the agent is unreachable or rejected the request, or the lock was lost
+  126  the command is not executable
+  127  the command was not found
+  2    usage error
 
 Examples:
   murmur lock nightly-report -- ./report.sh
-  murmur lock nightly-report --try -E 0 --keep 30 -- ./report.sh     in a timer of every host
+  murmur lock nightly-report --try -E 0 --keep 30 -- ./report.sh     in a cron job on every host
   murmur lock counter -- sh -c 'echo $(($(cat n) + 1)) > n'
 `
 
 function lockCommand(program: Command, context: CommandContext): void {
   program
     .command('lock')
-    .description('run a command while this agent holds a lock')
-    .argument('<name>', 'the lock, such as nightly-report')
-    .argument('<command...>', 'after --: what to run')
+    .description('run a command while holding a cluster-wide lock')
+    .argument('<name>', 'name of the lock, such as nightly-report')
+    .argument('<command...>', 'after --: the command to run')
     .usage('[options] <name> -- <command...>')
     .addOption(apiOption())
     .addOption(
-      new Option('--wait <SECONDS>', 'longest to wait for it (default: for ever)')
+      new Option('--wait <SECONDS>', 'timeout for acquiring the lock (default: none)')
         .argParser(seconds())
         .conflicts('try'),
     )
-    .option('--try', 'do not wait')
+    .option('--try', 'fail at once if the lock is held')
     .addOption(
       new Option(
         '--keep <SECONDS>',
-        'keep the lock for so long at least, though the command ends sooner',
+        'hold the lock at least this long, even if the command exits sooner',
       ).argParser(seconds()),
     )
     .option(
       '--note <TEXT>',
-      'a text for others who look at the lock (default: the process and the command)',
+      'note shown in lock listings (default: the process ID and the command)',
     )
     .addOption(
       new Option(
         '-E, --conflict-exit-code <N>',
-        'exit with N, and print nothing, if the lock is not free (default: 75)',
+        'exit silently with N if the lock is not acquired (default: 75)',
       ).argParser(whole(0, 255)),
     )
     .addHelpText('after', LOCK_NOTES)
@@ -78,17 +78,17 @@ Examples:
   murmur locks
   murmur locks --holder n3
   murmur locks --prefix doc: --watch
-  murmur explain lock nightly-report       what each of its voters says
+  murmur explain lock nightly-report       the lock's state at each lock voter
 `
 
 function locksCommand(program: Command, context: CommandContext): void {
   program
     .command('locks')
-    .description('the locks that are held: by whom, since when, and how many wait')
+    .description('list held locks with their holders and waiters')
     .addOption(apiOption())
-    .option('--holder <NODE>', 'only those of this node')
-    .option('--prefix <TEXT>', 'only those whose names begin so')
-    .option('-w, --watch', 'follow the changes, line by line, until Ctrl-C')
+    .option('--holder <NODE>', 'only locks held by this node')
+    .option('--prefix <TEXT>', 'only locks whose names have this prefix')
+    .option('-w, --watch', 'print changes until Ctrl-C')
     .addOption(jsonOption())
     .addHelpText('after', LOCKS_NOTES)
     .action(async (options: ListOptions) => {
@@ -98,28 +98,28 @@ function locksCommand(program: Command, context: CommandContext): void {
 }
 
 const ON_NOTES = `
-The command runs once for each event, one at a time. It gets the name of the event in MURMUR_EVENT,
-its node in MURMUR_NODE and MURMUR_HOST_ID, and the whole event as a line of JSON on its standard
-input. EVENT may end with a star, and may be a list with commas; docs/api.md lists the events.
+The command runs once per event, one run at a time. It receives the event's name in MURMUR_EVENT, the
+node in MURMUR_NODE and MURMUR_HOST_ID, and the event as one line of JSON on standard input. <event>
+can be a comma-separated list, and each name can end with *. docs/api.md lists the events.
 
-With --once, start the same murmur on for several agents: only one of them runs the command, the
-first to get a lock for the event. If this agent dies within 30 seconds, another one runs the
-command again, even if it had ended already. So the command must tolerate a second run.
+With --once, start the same murmur on against several agents. Only the first one to acquire a lock
+for the event runs the command. If that agent dies within 30 seconds, another one runs the command
+again, even if it had finished, so the command must be idempotent.
 
 Examples:
-  murmur on member.down --once -- ./page-somebody.sh
+  murmur on member.down --once -- ./page-on-call.sh
   murmur on 'member.*' -- jq -r .node
 `
 
 function onCommand(program: Command, context: CommandContext): void {
   program
     .command('on')
-    .description('run a command for each event of the asked agent')
-    .argument('<event>', 'such as member.down or member.*')
-    .argument('<command...>', 'after --: what to run')
+    .description('run a command for each matching event')
+    .argument('<event>', 'event names, such as member.down or member.*')
+    .argument('<command...>', 'after --: the command to run')
     .usage('[options] <event> -- <command...>')
     .addOption(apiOption())
-    .option('--once', 'run it for only one of the agents where the same command waits')
+    .option('--once', 'run it on only one of the agents that have the same handler')
     .addHelpText('after', ON_NOTES)
     .action(async (event: string, command: string[], options: OnOptions) => {
       const { on } = await import('./locks/on.js')

@@ -12,7 +12,9 @@ process.stdout.on('error', (error) => {
     isRead = false
     return
   }
-  process.stderr.write(`murmur: The output cannot be written (${code}): is the disk full?\n`)
+  process.stderr.write(
+    `murmur: Cannot write the output (${code}). Check whether the disk is full.\n`,
+  )
   process.exit(FAILED)
 })
 

@@ -5,10 +5,10 @@ function between(what: string, least: number, most: number, fits: (value: number
   return (text: string): number => {
     const value = Number(text)
     if (text.trim() !== '' && fits(value) && value >= least && value <= most) return value
-    throw new InvalidArgumentError(`Give ${what} from ${least} to ${most}.`)
+    throw new InvalidArgumentError(`Expected ${what} from ${least} to ${most}.`)
   }
 }
 
 export const seconds = (least = 0, most = 1e6) => between('seconds', least, most, Number.isFinite)
 export const whole = (least: number, most: number) =>
-  between('a whole number', least, most, Number.isInteger)
+  between('an integer', least, most, Number.isInteger)

@@ -25,15 +25,14 @@ import { tokenCommand } from './token.js'
 
 const EXAMPLES = `
 Examples:
-  murmur local up                 five agents on this machine, shown live with --watch
-  murmur status                   which nodes there are, and which are up
-  murmur local kill n3            see the others notice
-  murmur explain n3               why it is down: accusers, phi, times
+  murmur local up                 start five agents on this machine (--watch for a live view)
+  murmur status                   list the nodes and their state
+  murmur local kill n3            crash a node
+  murmur explain n3               show who detected the failure, when and why
   murmur agent --name db1 --bind 10.0.0.1:7946 --seeds 10.0.0.2:7946,10.0.0.3:7946
 
-Commands that ask an agent take --api HOST:PORT (or MURMUR_API). Without it they ask the local
-cluster in ./.murmur, or if there is none 127.0.0.1:7980. They exit with 0 on success, 1 on
-failure, 2 on wrong use.
+Commands contact the agent given by --api HOST:PORT or MURMUR_API; by default, the local cluster in
+./.murmur, or else 127.0.0.1:7980. Exit codes: 0 success, 1 failure, 2 usage error.
 `
 
 /** The program with all its commands. */
@@ -41,24 +40,24 @@ export function buildProgram(context: CommandContext): Command {
   const program = bareProgram(context, new Program('murmur'))
   program
     .description(
-      'A leaderless cluster manager: agents that find each other and judge who is alive.',
+      'A leaderless cluster manager: membership, failure detection, a token ring and locks.',
     )
     .addHelpText('after', EXAMPLES)
   program.commandsGroup('Run:')
   agentCommand(program, context)
   localCommand(program, context)
-  program.commandsGroup('Ask and change:')
+  program.commandsGroup('Inspect and operate:')
   queryCommands(program, context)
   reportCommands(program, context)
   program.commandsGroup('Change the ring:')
   changeCommands(program, context)
   program.commandsGroup('Locks:')
   lockCommands(program, context)
-  program.commandsGroup('Rows:')
+  program.commandsGroup('Key-value store:')
   kvCommand(program, context)
   snapshotCommand(program, context)
   contractCommand(program, context)
-  program.commandsGroup('Keys and tokens:')
+  program.commandsGroup('Security:')
   keyCommand(program, context)
   accessCommand(program, context)
   program.commandsGroup('Plan:')
@@ -70,7 +69,7 @@ export function buildProgram(context: CommandContext): Command {
   program.commandsGroup('Other:')
   otherCommands(program, context)
   formerNames(program)
-  program.helpCommand('help [command]', 'show the help of a command')
+  program.helpCommand('help [command]', 'show help for a command')
   return program
 }
 
@@ -89,9 +88,9 @@ function otherCommands(program: Command, context: CommandContext): void {
     })
   program
     .command('settings')
-    .description('print every setting of an agent: unit, default, range, reason')
-    .option('--markdown', 'as the page docs/settings.md')
-    .option('--json', 'as JSON')
+    .description('list all agent settings with their defaults and valid values')
+    .option('--markdown', 'print Markdown, as in docs/settings.md')
+    .option('--json', 'print JSON')
     .action(async (options: { markdown?: true; json?: true }) => {
       const { settingsText } = await import('./settings-reference.js')
       context.out.write(settingsText(options))
@@ -99,7 +98,7 @@ function otherCommands(program: Command, context: CommandContext): void {
   // Stands for the help alone: where completion is asked for, `completion.ts` puts the working command here.
   program
     .command('completion')
-    .description('print the completion script of a shell')
+    .description('print a shell completion script')
     .argument('<shell>', 'bash, zsh or fish')
     .addHelpText('after', COMPLETION_EXAMPLES)
 }

@@ -4,10 +4,10 @@ import type { ReplayFlags } from '../../simulations/replay/flags.js'
 import type { CommandContext } from './command-context.js'
 
 const NOTES = `
-\`murmur agent --record FILE\` writes a recording. FILE is its newest segment; FILE.1, FILE.2 and
-so on are earlier ones. Each can be replayed by itself. TIME is +SECONDS after the beginning of the
-file, or a date and time such as 2026-03-01T08:33:12.5Z; one without a zone is that of this
-machine. Exits 1 when the run differs from its record, or the file cannot be read.
+Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and
+so on are older. Each segment can be replayed on its own. TIME is either +SECONDS from the start of
+the segment, or a date and time such as 2026-03-01T08:33:12.5Z (local time if it has no zone).
+The exit code is 1 if the replay diverges from the recording or the file cannot be read.
 
 Examples:
   murmur replay n1.rec
@@ -19,12 +19,12 @@ Examples:
 export function replayCommand(program: Command, context: CommandContext): void {
   program
     .command('replay')
-    .description('run a recorded agent again, and look at it at any moment')
+    .description("replay an agent's recording and inspect its state at any time")
     .argument('<FILE>', 'a segment of a recording')
-    .option('--until <TIME>', 'stop before the first step after this time', readTime)
-    .option('--until-event <KIND>', 'stop after the step that tells such an event (member.down)')
-    .option('--trace', 'list the steps')
-    .option('--json', 'as JSON; the shape is in docs/recording.md and stable')
+    .option('--until <TIME>', 'stop at this time', readTime)
+    .option('--until-event <KIND>', 'stop after the first event of this kind, such as member.down')
+    .option('--trace', 'print every step')
+    .option('--json', 'print JSON (stable; see docs/recording.md)')
     .addHelpText('after', NOTES)
     .action(async (file: string, flags: ReplayFlags) => {
       const { replayFile } = await import('../../simulations/replay/work.js')
@@ -39,5 +39,5 @@ export function readTime(text: string): ReplayFlags['until'] {
   const time = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const wall = /^\d{4}-\d\d-\d\d/.test(time) ? Date.parse(time) : NaN
   if (!Number.isNaN(wall)) return { kind: 'at', wall }
-  throw new InvalidArgumentError('Give +SECONDS or a time such as 2026-03-01T08:33:12.5Z.')
+  throw new InvalidArgumentError('Expected +SECONDS or a time such as 2026-03-01T08:33:12.5Z.')
 }

@@ -7,20 +7,20 @@ import type { CommandContext } from './command-context.js'
 import type { RestoreOptions, SaveOptions } from './snapshot/options.js'
 
 const NOTES = `
-A snapshot has the keyspaces, the settings and every row of a cluster, each row once. Whoever can
-read it can read all rows.
+A snapshot contains the keyspaces, the cluster-wide settings and one version of every row. It is not
+encrypted: anyone who can read the file can read all rows.
 
 Examples:
-  murmur snapshot save                        blue-20260301-083212.snapshot, in this folder
-  murmur snapshot list *.snapshot             what is in each, and whether it is whole
-  murmur snapshot restore blue.snapshot       into the cluster that is asked, of any size
-  zcat blue.snapshot | head -3                lines of JSON
+  murmur snapshot save                        writes a file such as blue-20260301-083212.snapshot
+  murmur snapshot list *.snapshot             show each file's contents and whether it is complete
+  murmur snapshot restore blue.snapshot       the target cluster can have any size
+  zcat blue.snapshot | head -3                the format is gzipped JSON lines
 `
 
 const RESTORE_NOTES = `
-Missing keyspaces are created as they were. To change them, for example to keep another number of
-copies, create them yourself first. Rows of the snapshot replace those in the cluster; other rows
-stay. If the command breaks off, run it again.
+Missing keyspaces are created with their original replication. To use another replication factor,
+create the keyspace first. Rows in the snapshot overwrite those in the cluster; other rows are kept.
+If the restore is interrupted, run it again.
 
 Examples:
   murmur snapshot restore blue.snapshot
@@ -30,22 +30,22 @@ Examples:
 export function snapshotCommand(program: Command, context: CommandContext): void {
   const snapshot = program
     .command('snapshot')
-    .description('backups: keyspaces, settings and rows as one file')
+    .description('back up and restore keyspaces, settings and rows')
     .addHelpText('after', NOTES)
   snapshot
     .command('save')
-    .description('save the cluster into a new file')
+    .description('write a backup of the cluster to a new file')
     .addOption(apiOption())
     .addOption(jsonOption())
     .argument('[file]', 'the file to write (default: CLUSTER-TIME.snapshot)')
-    .option('--partial', 'save what can be read, even if rows are missing because nodes are down')
+    .option('--partial', 'save the available rows even if some ranges are unavailable')
     .action(async (file: string | undefined, options: SaveOptions) => {
       const { saveSnapshot } = await import('./snapshot/save.js')
       await saveSnapshot(file, options, context)
     })
   snapshot
     .command('list')
-    .description('say what is in snapshots, and whether they are whole')
+    .description('verify snapshots and summarize their contents')
     .argument('<files...>', 'snapshots')
     .addOption(jsonOption())
     .action(async (files: readonly string[], options: { readonly json?: true }) => {
@@ -54,7 +54,7 @@ export function snapshotCommand(program: Command, context: CommandContext): void
     })
   const restore = snapshot
     .command('restore')
-    .description('write what is in a snapshot into a cluster')
+    .description('restore a snapshot into a cluster')
     .addOption(apiOption())
     .addOption(jsonOption())
     .argument('<file>', 'a snapshot')

@@ -7,8 +7,8 @@ import { trimmedLines } from './layout/table.js'
 import type { CommandContext } from './command-context.js'
 
 const NOTES = `
-Keys are UTF-8 text, hashed as by Cassandra's Murmur3Partitioner; with --hex each KEY is bytes,
-such as 00ff. The hash is the token, except for the empty key, which has the smallest token.
+Keys are UTF-8 text, hashed as by Cassandra's Murmur3Partitioner. With --hex, each key is a byte
+string such as 00ff. The token equals the hash, except that the empty key has the minimum token.
 
 Examples:
   murmur token user:17 user:18
@@ -18,10 +18,10 @@ Examples:
 export function tokenCommand(program: Command, context: CommandContext): void {
   program
     .command('token')
-    .description('the tokens of keys')
-    .argument('<key...>', 'a key as text, or with --hex as bytes')
-    .option('--hex', 'keys are hexadecimal bytes')
-    .option('--json', 'as JSON: [ { key, hash, token } ]')
+    .description('compute the ring token of a key')
+    .argument('<key...>', 'keys as text, or as bytes with --hex')
+    .option('--hex', 'read keys as hexadecimal bytes')
+    .option('--json', 'print JSON: [ { key, hash, token } ]')
     .addHelpText('after', NOTES)
     .action((keys: readonly string[], options: { hex?: true; json?: true }) => {
       const rows = keys.map((key) => tokenRow(key, options.hex === true))
@@ -43,7 +43,7 @@ function tokenRow(key: string, hex: boolean): TokenRow {
 function bytesOf(hex: string): Uint8Array {
   const digits = hex.replace(/^0x/, '')
   if (!/^([0-9a-fA-F]{2})*$/.test(digits))
-    throw wrongUse(`"${hex}" is not hexadecimal bytes: give pairs of digits such as 00ff.`)
+    throw wrongUse(`"${hex}" is not valid hexadecimal. Expected pairs of digits, such as 00ff.`)
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16))
 }
 

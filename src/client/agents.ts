@@ -150,7 +150,7 @@ export class Agents {
       return await request(url, via, path, { ...question, headers })
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== 'agent.other') throw error
-      const message = `The agent that was at ${url} is gone, and another one answers there.`
+      const message = `The agent at ${url} is gone; a different agent now uses that address.`
       throw new ClientError({ code: 'agent.absent', message }, 0, error)
     }
   }

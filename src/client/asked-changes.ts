@@ -111,8 +111,12 @@ export class AskedChanges {
       return { outcome: 'done', epoch, why: last.why }
     if (change.gone < GONE_LOOKS) return undefined
     if (!isCutOff)
-      return { outcome: 'withdrawn', epoch, why: ['it was withdrawn before it was decided'] }
-    const why = 'the agent no longer has the records that tell how it ended'
+      return {
+        outcome: 'withdrawn',
+        epoch,
+        why: ['the change was withdrawn before it was decided'],
+      }
+    const why = "the outcome is no longer in the agent's ring history"
     return { outcome: 'unknown', epoch, why: [why] }
   }
 }

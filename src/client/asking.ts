@@ -83,7 +83,7 @@ export function parsed<S extends Shape>(shape: S, body: unknown, path: string): 
 export function parsed(shape: Shape, body: unknown, path: string): unknown {
   const read = v.safeParse(shape, body, { abortEarly: true })
   if (read.success) return body
-  const where = v.getDotPath(read.issues[0]) ?? 'the answer'
-  const message = `${path} was answered with something else than an agent says (${where}).`
+  const where = v.getDotPath(read.issues[0]) ?? 'response body'
+  const message = `Unexpected response to ${path}: ${where} does not match the API schema.`
   throw new ClientError({ code: 'answer.strange', message })
 }

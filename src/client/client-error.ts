@@ -4,11 +4,11 @@ import type { RefusalAnswer } from './answers.js'
 
 /** What to do about the errors that no agent has put into words. */
 const NEXT: Readonly<Record<string, string>> = {
-  'agent.absent': 'Start an agent there, or name one that runs.',
-  'agent.silent': 'A write may have been done all the same: look before you repeat it.',
-  'answer.strange': 'See whether an agent listens there, and which release it is.',
-  'history.trimmed': 'Watch without `from`: the first record is the present state.',
-  'lock.lost': 'End the work that needs the lock, then ask for the lock again.',
+  'agent.absent': 'Start an agent at that address, or use the address of a running agent.',
+  'agent.silent': 'A write may have succeeded. Check before you retry it.',
+  'answer.strange': 'Check that a murmur agent listens at that address, and which version it runs.',
+  'history.trimmed': 'Watch without `from` to start at the current epoch.',
+  'lock.lost': 'Stop the work that needs the lock, then acquire the lock again.',
 }
 
 /** The reason why a request was not answered as wished, with what to do next. */

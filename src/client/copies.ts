@@ -10,5 +10,8 @@ export function copiesIn(text: string): Readonly<Record<string, string>> | undef
 }
 
 export function noCopies(text: string): string {
-  return `${JSON.stringify(text)} is none, give dc1=3,dc2=2, or simple:3.`
+  return (
+    `${JSON.stringify(text)} is not valid; expected replication factors such as ` +
+    'dc1=3,dc2=2 or simple:3.'
+  )
 }

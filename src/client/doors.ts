@@ -11,12 +11,12 @@ export function doorOf(member: GossipMember, { members }: GossipTable, asked: st
   if (member.self) return { url: asked }
   const told = member.facts.find(({ key }) => key === API_FACT)?.text ?? ''
   const api = splitAddress(told)
-  if (api === undefined) return { closed: 'it does not tell where its API is' }
+  if (api === undefined) return { closed: 'it does not advertise an API address' }
   const self = members.find((each) => each.self)
   const sameHost = self !== undefined && isSameHost(self.address, member.address)
   const near = sameHost && isOnThisHost(asked)
   if (isLoopback(api.host) && !near)
-    return { closed: `its API listens on its own host alone, at ${told}` }
+    return { closed: `its API listens only on loopback, at ${told}` }
   // Whoever began with HTTPS never goes on without it.
   const isSecure = asked.startsWith('https:') || member.facts.some(({ key }) => key === SCHEME_FACT)
   return { url: agentUrl(isSecure ? `https://${told}` : told) ?? told }

@@ -23,13 +23,13 @@ function checkName(name: string, value: unknown, mayBeEmpty: boolean): void {
   if (typeof value !== 'string' && typeof value !== 'number')
     mistaken(
       `name ${name}`,
-      `The ${name} is text, not ${described(value)}. It is taken for ${JSON.stringify(text)}.`,
+      `The ${name} must be a string, not ${described(value)}. Using ${JSON.stringify(text)}.`,
     )
   if (text === '' && mayBeEmpty) return
   // URLs drop the segments `.` and `..`, also where they are percent-encoded, and have no half characters.
   if (!['', '.', '..'].includes(text) && !/\p{Cs}/u.test(text)) return
-  const message = `No request can name the ${name} ${JSON.stringify(text)}.`
-  throw new ClientError({ code: 'request.unknown', message, next: 'Use another one.' })
+  const message = `The ${name} ${JSON.stringify(text)} cannot be used in a URL path.`
+  throw new ClientError({ code: 'request.unknown', message, next: `Choose another ${name}.` })
 }
 
 /**
@@ -43,7 +43,8 @@ export async function valueOf(value: string | Uint8Array): Promise<string | Uint
   if (text === '' || text.startsWith('[object '))
     mistaken(
       'value',
-      `A value is text or bytes, not ${described(value)}. What is written is ${JSON.stringify(text)}.`,
+      `A value must be a string or bytes, not ${described(value)}. Writing ` +
+        `${JSON.stringify(text)}.`,
     )
   return bytes
 }

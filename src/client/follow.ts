@@ -76,7 +76,7 @@ export async function* follow(
           if (arrival.data !== '' || all === true) yield arrival
         }
       }
-      const message = `${url} closed the stream of events.`
+      const message = `${url} closed the event stream.`
       throw new ClientError({ code: 'agent.silent', message })
     } catch (error) {
       if (isOver(signal)) return

@@ -104,7 +104,7 @@ export async function waitForLock(
     const waits = ({ why }: LockObstacle): void => {
       course.hasWaited = true
       if (why === 'ring' && agents.next(tried) !== undefined)
-        throw new Error('its agent is in no ring.')
+        throw new Error('its agent is not a member of a ring.')
     }
     try {
       const waiting = { anywhere: true, first, timeout, begun, waits } as const
@@ -207,11 +207,11 @@ function granted(
         // The stream stays open: its end would say that what the lock guards has ended.
         if (said.event === 'lost') lose(said.why)
       }
-      lose(`The lock ${name} is lost: its agent ended the stream.`)
+      lose(`The lock ${name} was lost: the agent closed the connection.`)
     }
     hear().catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error)
-      lose(`The lock ${name} is lost: ${why}`)
+      lose(`The lock ${name} was lost: ${why}`)
     })
   })
 }

@@ -37,7 +37,7 @@ export async function* bytesOf(response: Response, silence: number): AsyncGenera
     }
   } catch (error) {
     if (error instanceof ClientError) throw error
-    throw broken('The connection to the agent broke.', error)
+    throw broken('The connection to the agent was lost.', error)
   } finally {
     reader?.cancel().catch(() => undefined)
   }
@@ -45,7 +45,7 @@ export async function* bytesOf(response: Response, silence: number): AsyncGenera
 
 function within(read: Promise<Read>, silence: number): Promise<Read> {
   return new Promise((resolve, reject) => {
-    const giveUp = (): void => reject(broken(`The agent said nothing for ${silence} ms.`))
+    const giveUp = (): void => reject(broken(`The agent sent no data for ${silence} ms.`))
     // After this process stood still its timers are the first to run: what had come is read before.
     const doubt = setTimeout(() => setTimeout(giveUp), silence)
     read.then(resolve, reject).finally(() => clearTimeout(doubt))

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { command, msg } from '../base/message.js'
 import { errorText } from '../base/thrown.js'
 import { ClientError } from './client-error.js'
 import { textOf } from './text-file.js'
@@ -29,12 +30,13 @@ export function ownToken(env: Environment): string | undefined {
   try {
     const token = textOf(readFileSync(path)).trim()
     if (/^[!-~]+$/.test(token)) return token
-    throw new TypeError('a token is one word')
+    throw new TypeError('a token must be a single word of ASCII characters')
   } catch (error) {
     const isNamed = (env[TOKEN_VARIABLE] ?? '') !== ''
     if (!isNamed && isAbsence(error, path)) return undefined
-    const message = `The token in ${path} cannot be read: ${errorText(error)}.`
-    const next = `Put there what \`murmur access new\` gave, or name another file with ${TOKEN_VARIABLE}.`
+    const message = `Cannot read the API token in ${path}: ${errorText(error)}.`
+    const next = msg`Save the token from ${command('access new')} there, or set ${TOKEN_VARIABLE} to
+      another file.`.text
     throw new ClientError({ code: 'token.unreadable', message, next }, 0, error)
   }
 }

@@ -89,7 +89,7 @@ async function textIn(response: Response): Promise<string> {
 export function refusal(url: string, status: number, body: unknown): ClientError {
   const read = v.safeParse(answers.error, body)
   if (!read.success) {
-    const message = `${url} answered with HTTP status ${status}; is an agent listening there?`
+    const message = `${url} responded with HTTP status ${status}. Check that it is a murmur agent.`
     return new ClientError({ code: 'answer.strange', message }, status)
   }
   return refusalOf(read.output, status)
@@ -105,8 +105,8 @@ export function unanswered(url: string, error: unknown): ClientError {
   const code = isUnheard ? 'agent.absent' : 'agent.silent'
   const why = codes.length > 0 ? ` (${codes.join(', ')})` : ''
   const message = isUnheard
-    ? `No agent answers at ${url}${why}.`
-    : `The agent at ${url} did not answer${why}.`
+    ? `Cannot reach an agent at ${url}${why}.`
+    : `The agent at ${url} did not respond${why}.`
   return new ClientError({ code, message }, 0, error)
 }
 

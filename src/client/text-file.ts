@@ -27,7 +27,7 @@ export function encodingOf(start: Uint8Array): Encoding {
  * @throws {TypeError} whose message says what it is instead
  */
 export function textOf(bytes: Uint8Array, most = Infinity): string {
-  if (bytes.length > most) throw new TypeError(`it has more than ${most} bytes.`)
+  if (bytes.length > most) throw new TypeError(`it is larger than ${most} bytes.`)
   let text = ''
   for (const { encoding, part } of stretchesOf(bytes)) {
     try {
@@ -68,7 +68,7 @@ export function invisibleIn(text: string): string {
     text.split('\n').findIndex((each) => /[\u00a0\u200b\u2028\u2029\ufeff]/.test(each)) + 1
   return line === 0
     ? ''
-    : `; line ${line} holds a no-break or invisible space, as copied from a page`
+    : `; line ${line} contains a non-breaking or invisible space, perhaps pasted from a web page`
 }
 
 const LINE_END = /\r\n?|\n/
@@ -131,16 +131,16 @@ function isForeign(bytes: Uint8Array, at: number): boolean {
 
 /** @param above lines before these */
 function notText(bytes: Uint8Array, encoding: Encoding, above: number): string {
-  if (encoding !== 'utf-8') return 'it begins as UTF-16 and does not go on so.'
-  if (bytes.subarray(0, 1024).includes(0)) return 'it is no text.'
+  if (encoding !== 'utf-8') return 'it starts as UTF-16 but is not valid UTF-16.'
+  if (bytes.subarray(0, 1024).includes(0)) return 'it is not a text file.'
   const line = above + firstStrangeLine(bytes)
-  return `line ${line} is not UTF-8 but, most likely, ${likelyEncoding(bytes)}.`
+  return `line ${line} is not valid UTF-8; it is probably ${likelyEncoding(bytes)}.`
 }
 
 /** Western text has single accents; whole words of such bytes are of other scripts. */
 function likelyEncoding(bytes: Uint8Array): string {
   if (/[\x80-\xff]{3}/.test(Buffer.from(bytes).toString('latin1')))
-    return 'an older encoding such as Windows-1251, GBK or Shift JIS'
+    return 'a legacy encoding such as Windows-1251, GBK or Shift JIS'
   // Where ISO 8859-1 has control characters, Windows has quotes, dashes and the euro.
   const isWindows = bytes.some((byte) => byte >= 0x80 && byte < 0xa0)
   return isWindows ? 'Windows-1252' : 'ISO 8859-1'

@@ -96,23 +96,29 @@ const seconds = v.pipe(v.number(), v.minValue(1), v.maxValue(86_400))
 
 const page = v.pipe(
   v.string(),
-  v.regex(/^(:\d{1,5})?\/\S{0,1000}$/, 'a path, such as /health'),
-  v.check((path) => Number(/^:(\d+)/.exec(path)?.[1] ?? 0) <= 65_535, 'no such port'),
+  v.regex(/^(:\d{1,5})?\/\S{0,1000}$/, 'expected a path such as /health'),
+  v.check((path) => Number(/^:(\d+)/.exec(path)?.[1] ?? 0) <= 65_535, 'the port is out of range'),
 )
 
 const serviceFields = v.strictObject({
   /** One part of a DNS name, for services are found by names. */
   name: v.pipe(
     v.string(),
-    v.regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i, 'letters, digits and - only, at most 63'),
+    v.regex(
+      /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i,
+      'expected at most 63 letters, digits and hyphens',
+    ),
   ),
   port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
   /** Where it is reached, if not at the host of its agent. */
   host: v.optional(
     v.pipe(
       v.string(),
-      v.regex(/^[\w.:-]{1,255}$/, 'an IP address or a name'),
-      v.regex(/[^0.:]/, 'the address at which others reach it, or none for that of the agent'),
+      v.regex(/^[\w.:-]{1,255}$/, 'expected an IP address or a hostname'),
+      v.regex(
+        /[^0.:]/,
+        "expected an address that clients can reach; omit it to use the agent's address",
+      ),
     ),
   ),
   tags: v.optional(v.pipe(v.array(text), v.maxLength(32)), []),
@@ -133,7 +139,7 @@ const service = v.pipe(
   v.forward(
     v.check(
       ({ host = '' }) => host.split(':').length !== 2,
-      'an IP address or a name, without a port',
+      'expected an IP address or a hostname without a port',
     ),
     ['host'],
   ),

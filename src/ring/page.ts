@@ -16,7 +16,7 @@ export interface Sizes {
 /** The most important figures, in one or two sentences. */
 export function summaryOf(plan: Plan, sizes?: Sizes): string {
   const { imbalance, moved, after } = plan
-  const now = `The fullest node holds ${imbalance.after.toFixed(3)} times its rack's mean`
+  const now = `The fullest node owns ${imbalance.after.toFixed(3)} times its rack's mean`
   const even = `${now} (${imbalance.before.toFixed(3)} before).`
   const ranges = plan.transfers.length + plan.refills.length
   if (ranges === 0) return `Nothing moves. ${even}`
@@ -25,7 +25,10 @@ export function summaryOf(plan: Plan, sizes?: Sizes): string {
     sizes === undefined
       ? ''
       : `, ${formatBytes(moved * sizes.data)}, about ${formatSeconds(secondsOf(plan, sizes))}`
-  const why = plan.refills.length === 0 ? '' : ': replicas that stay copy what they may have missed'
+  const why =
+    plan.refills.length === 0
+      ? ''
+      : ': the remaining replicas stream the writes that they may have missed'
   return `${part} of all data moves${bytes}, in ${ranges} ranges${why}. ${even}`
 }
 
@@ -64,7 +67,7 @@ function flowTable({ flows, after }: Plan, sizes?: Sizes): string {
   if (flows.length === 0) return ''
   const rows = flows.slice(0, MOST_FLOWS).map((flow) => flowRow(flow, after.width, sizes))
   const hidden = flows.length - rows.length
-  const rest = hidden > 0 ? `<p>and ${hidden} smaller ones</p>` : ''
+  const rest = hidden > 0 ? `<p>and ${hidden} smaller transfers</p>` : ''
   const bytes = sizes === undefined ? [] : ['bytes']
   const heads = tableRow('th', ['from', 'to'], ['of all data', 'ranges', ...bytes])
   return section('What moves', table([heads, ...rows]) + rest)
@@ -77,7 +80,7 @@ function flowRow({ from, to, share, ranges }: Flow, copies: number, sizes?: Size
 }
 
 function nodeTable(nodes: readonly NodePlan[]): string {
-  const numbers = ['tokens', 'keys held', 'then', 'keys received', 'keys sent']
+  const numbers = ['tokens', 'owns before', 'owns after', 'receives', 'sends']
   const rows = nodes.map(({ member, before, after, receives, sends }) => {
     const moving = [receives, sends].map((share) => (share > 0 ? share : undefined))
     const shares = [before?.effective, after?.effective, ...moving]

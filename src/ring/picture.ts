@@ -124,8 +124,8 @@ function middle({ before, after, moved, imbalance }: Plan): string[] {
 
 function keyOf({ flows }: Plan): string[] {
   const inner = 'Inner band: the owner of each range.'
-  if (flows.length === 0) return [`${inner} Nothing is copied.`]
-  return [inner, 'Outer bands: ranges that are copied, in the colour of who receives them.']
+  if (flows.length === 0) return [`${inner} No data is streamed.`]
+  return [inner, 'Outer bands: streamed ranges, in the colour of the receiving node.']
 }
 
 // ---- The ring ----
@@ -188,7 +188,7 @@ function received(transfers: readonly Drawn[], colours: Colours): string[] {
     const lane = free < 0 ? LANES - 1 : free
     ends[lane] = start + share
     const from = source === undefined ? '' : ` from ${source.id}`
-    const says = `${formatRange(range)} ${percent(share)}, copied to ${target.id}${from}`
+    const says = `${formatRange(range)} ${percent(share)}, streamed to ${target.id}${from}`
     return arc(range, laneAt(lane), LANE, colours.get(target.id), says)
   })
 }
@@ -262,8 +262,8 @@ function legend(plan: Plan, colours: Colours): string[] {
   const bottom = 110 + rows.length * ROW
   return [
     text(LEFT + 26, 64, 'node', SMALL),
-    text(BARS, 64, 'keys held, before and after', SMALL),
-    text(RIGHT, 64, 'keys received', { ...SMALL, 'text-anchor': 'end' }),
+    text(BARS, 64, 'ownership, before and after', SMALL),
+    text(RIGHT, 64, 'receives', { ...SMALL, 'text-anchor': 'end' }),
     ...rows.flatMap((node, i) => row(node, 92 + i * ROW, most, colours)),
     ...(hidden > 0 ? [text(LEFT + 26, bottom - 14, `and ${hidden} more`, SMALL)] : []),
     ...flowRows(plan, bottom + 10, colours),
@@ -311,7 +311,7 @@ function flowRows({ flows: all, after }: Plan, top: number, colours: Colours): s
       text(BARS + BAR + 10, y, percent(share / Math.max(after.width, 1)), { 'font-size': 12 }),
     ]
   })
-  return [text(LEFT + 26, top, `copies, as part of all data${more}`, SMALL), ...rows]
+  return [text(LEFT + 26, top, `transfers, as a share of all data${more}`, SMALL), ...rows]
 }
 
 export function whereOf({ dc, rack }: Member): string {

@@ -242,6 +242,7 @@ function quotasOf(
   const held = quotas.filter((quota) => quota.replicas > 0)
   // The walk for a part of a replica would never end.
   for (const { replicas } of held)
-    if (!Number.isInteger(replicas)) throw new RangeError(`${replicas} copies: give a whole number`)
+    if (!Number.isInteger(replicas))
+      throw new RangeError(`the replication factor must be an integer, not ${replicas}`)
   return held
 }

@@ -166,9 +166,9 @@ function apply(state: State, change: WhatIf, seed: string): State | string {
   switch (change.kind) {
     case 'add': {
       const { member, tokens } = change
-      if (ring.has(member.id)) return `${member.id} is there already`
+      if (ring.has(member.id)) return `${member.id} is already in the ring`
       if (ring.members.length === MOST_MEMBERS)
-        return `at most ${MOST_MEMBERS} nodes can be planned`
+        return `a plan can have at most ${MOST_MEMBERS} nodes`
       const wanted = { joiner: member, ...(tokens === undefined ? {} : { count: tokens }) }
       return {
         ...state,
@@ -177,10 +177,10 @@ function apply(state: State, change: WhatIf, seed: string): State | string {
     }
     case 'remove':
       if (!ring.has(change.name)) return unknownNode(change.name, ring)
-      if (ring.members.length === 1) return `${change.name} is the last node`
+      if (ring.members.length === 1) return `cannot remove ${change.name}: it is the last node`
       return { ...state, ring: ring.without(change.name) }
     case 'replace':
-      if (ring.has(change.name) && ring.has(change.by)) return `${change.by} is there already`
+      if (ring.has(change.name) && ring.has(change.by)) return `${change.by} is already in the ring`
       return altered(state, change.name, { id: change.by })
     case 'rack':
       return altered(state, change.name, { rack: change.rack })
@@ -205,10 +205,10 @@ function recopied(state: State, dc: string, factor: Factor): State | string {
   if (replication.kind === 'simple')
     return dc === ''
       ? { ring, replication: { kind: 'simple', factor } }
-      : 'SimpleStrategy knows no datacenters: give the number of copies alone'
-  if (dc === '') return 'NetworkTopologyStrategy counts for each datacenter: give DC=COPIES'
+      : 'SimpleStrategy has no datacenters: pass only the replication factor'
+  if (dc === '') return 'NetworkTopologyStrategy needs a factor per datacenter: pass DC=FACTOR'
   const dcs = [...new Set(ring.members.map((member) => member.dc))]
-  if (!dcs.includes(dc)) return `no node is in ${dc}: there are ${dcs.join(', ')}`
+  if (!dcs.includes(dc)) return `no node is in ${dc}; the datacenters are ${dcs.join(', ')}`
   const factors = new Map([...replication.factors, [dc, factor]])
   return { ring, replication: { kind: 'network', factors } }
 }

@@ -71,7 +71,7 @@ export function readReplication(
 function readSimple(options: Readonly<Record<string, unknown>>): ReplicationRead {
   const problems: OptionProblem[] = Object.keys(options)
     .filter((option) => option !== 'replication_factor')
-    .map((option) => ({ option, says: 'SimpleStrategy takes replication_factor alone' }))
+    .map((option) => ({ option, says: 'SimpleStrategy accepts only replication_factor' }))
   if (options['replication_factor'] === undefined) {
     const says = 'SimpleStrategy requires a replication_factor strategy option.'
     return { kind: 'refused', problems: [...problems, { option: '', says }] }
@@ -91,7 +91,7 @@ function readNetwork(options: Readonly<Record<string, unknown>>): ReplicationRea
     const factor = parseFactor(given)
     if (option === 'replication_factor') {
       const says = 'replication_factor should not appear in the options of NetworkTopologyStrategy'
-      problems.push({ option, says: `${says}: name datacenters` })
+      problems.push({ option, says: `${says}: set a factor per datacenter` })
     } else if (factor === undefined) problems.push({ option, says: notAFactor(given) })
     else factors.set(option, factor)
   }
@@ -101,7 +101,10 @@ function readNetwork(options: Readonly<Record<string, unknown>>): ReplicationRea
 }
 
 function notAFactor(given: unknown): string {
-  return `${JSON.stringify(given)} is no replication factor: give a count such as 3, or 3/1`
+  return (
+    `${JSON.stringify(given)} is not a valid replication factor; expected a number such as ` +
+    '3, or 3/1'
+  )
 }
 
 /** Such as `SimpleStrategy {3}` or `NetworkTopologyStrategy {dc1=3, dc2=2}`. */

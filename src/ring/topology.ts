@@ -37,13 +37,13 @@ export function readTopology(given: unknown): TopologyRead {
   const problems: TopologyProblem[] = []
   const report: Report = (place, says) => problems.push({ place, says })
   if (!isFields(given)) {
-    report('', `a topology is an object with the keys ${FILE_KEYS.join(', ')}`)
+    report('', `a topology must be an object with the keys ${FILE_KEYS.join(', ')}`)
     return { kind: 'refused', problems }
   }
   refuseUnknown(given, FILE_KEYS, '', report)
   const strategy = STRATEGIES.find((name) => name === given['strategy'])
   if (strategy === undefined)
-    report('strategy', `${excerpt(given['strategy'])} is none of ${STRATEGIES.join(', ')}`)
+    report('strategy', `${excerpt(given['strategy'])} is not one of ${STRATEGIES.join(', ')}`)
   const nodes = readNodes(given['nodes'], report)
   const replication =
     strategy === undefined ? undefined : readCopies(strategy, given['replication'], nodes, report)
@@ -54,16 +54,16 @@ export function readTopology(given: unknown): TopologyRead {
 
 function readNodes(given: unknown, report: Report): TokenClaim[] {
   if (!isList(given) || given.length === 0) {
-    report('nodes', 'there are no nodes: give a list of at least one')
+    report('nodes', 'expected a list of at least one node')
     return []
   }
   if (given.length > MOST_MEMBERS) {
-    report('nodes', `${given.length} nodes: at most ${MOST_MEMBERS} can be planned`)
+    report('nodes', `${given.length} nodes exceed the limit of ${MOST_MEMBERS}`)
     return []
   }
   const count = given.reduce<number>((sum, node) => sum + tokenCount(node), 0)
   if (count > MOST_FILE_TOKENS) {
-    report('nodes', `${count} tokens: at most ${MOST_FILE_TOKENS} in all can be planned`)
+    report('nodes', `${count} tokens exceed the limit of ${MOST_FILE_TOKENS}`)
     return []
   }
   const names = new Map<string, string>()
@@ -84,13 +84,13 @@ function readNode(
   report: Report,
 ): TokenClaim {
   if (!isFields(given)) {
-    report(place, `a node is an object with the keys ${NODE_KEYS.join(', ')}`)
+    report(place, `a node must be an object with the keys ${NODE_KEYS.join(', ')}`)
     return { id: '', dc: '', rack: '', tokens: [] }
   }
   refuseUnknown(given, NODE_KEYS, `${place}.`, report)
   const id = readText(given['name'], `${place}.name`, undefined, report)
   const first = names.get(id)
-  if (first !== undefined) report(`${place}.name`, `${excerpt(id)} is the name of ${first} too`)
+  if (first !== undefined) report(`${place}.name`, `${excerpt(id)} is already the name of ${first}`)
   else if (id !== '') names.set(id, place)
   const dc = readText(given['dc'], `${place}.dc`, 'dc1', report)
   const rack = readText(given['rack'], `${place}.rack`, USUAL_RACK, report)
@@ -99,7 +99,10 @@ function readNode(
   if (weight === undefined) return { id, dc, rack, tokens }
   if (typeof weight === 'number' && weight > 0 && weight <= 1000)
     return { id, dc, rack, weight, tokens }
-  report(`${place}.weight`, `${excerpt(weight)} is no weight: give a number above 0, up to 1000`)
+  report(
+    `${place}.weight`,
+    `${excerpt(weight)} is not a valid weight; expected a number above 0, up to 1000`,
+  )
   return { id, dc, rack, tokens }
 }
 
@@ -111,7 +114,7 @@ function readText(
 ): string {
   if (given === undefined && missing !== undefined) return missing
   if (typeof given === 'string' && (given !== '' || missing !== undefined)) return given
-  report(place, `${excerpt(given)} is no name: give a text`)
+  report(place, `${excerpt(given)} is not a valid name; expected a string`)
   return ''
 }
 
@@ -122,7 +125,7 @@ function readTokens(
   report: Report,
 ): Token[] {
   if (!isList(given) || given.length === 0) {
-    report(`${node}.tokens`, 'there are no tokens: give a list of at least one')
+    report(`${node}.tokens`, 'expected a list of at least one token')
     return []
   }
   const tokens: Token[] = []
@@ -132,7 +135,7 @@ function readTokens(
     if (token === undefined) return report(place, notAToken(one))
     const text = formatToken(token)
     const owner = owners.get(text)
-    if (owner !== undefined) return report(place, `${text} stands at ${owner} too`)
+    if (owner !== undefined) return report(place, `${text} is already used at ${owner}`)
     owners.set(text, place)
     tokens.push(token)
   })
@@ -145,9 +148,9 @@ function readToken(given: unknown): Token | undefined {
 }
 
 function notAToken(given: unknown): string {
-  const size = typeof given === 'number' ? 'write tokens beyond 2^53 as text' : ''
-  const range = 'a whole number from -9223372036854775808 to 9223372036854775807'
-  return `${excerpt(given)} is no token: give ${range}${size === '' ? '' : `; ${size}`}`
+  const size = typeof given === 'number' ? 'write tokens beyond 2^53 as strings' : ''
+  const range = 'an integer from -9223372036854775808 to 9223372036854775807'
+  return `${excerpt(given)} is not a valid token; expected ${range}${size === '' ? '' : `; ${size}`}`
 }
 
 function readCopies(
@@ -158,7 +161,10 @@ function readCopies(
 ): Replication | undefined {
   const simple = strategy === 'SimpleStrategy'
   if (!simple && !isFields(given)) {
-    report('replication', `${excerpt(given)}: name datacenters, such as {"dc1": 3}`)
+    report(
+      'replication',
+      `${excerpt(given)} is not valid; expected a factor per datacenter, such as {"dc1": 3}`,
+    )
     return undefined
   }
   const options = isFields(given) ? given : { replication_factor: given }
@@ -182,13 +188,13 @@ function refuseUnknown(
   report: Report,
 ): void {
   for (const key of Object.keys(given))
-    if (!known.includes(key)) report(`${prefix}${key}`, `there is no such key${meant(key, known)}`)
+    if (!known.includes(key)) report(`${prefix}${key}`, `unknown key${meant(key, known)}`)
 }
 
 function meant(given: string, known: readonly string[]): string {
   const near = nearest(given, known)
   if (near !== undefined) return `, did you mean ${near}?`
-  return `: there are ${known.slice(0, 8).join(', ')}`
+  return `; expected one of ${known.slice(0, 8).join(', ')}`
 }
 
 /** The first 60 characters of a value as JSON, for messages. */

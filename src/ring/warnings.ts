@@ -28,8 +28,8 @@ export function warningsOf(placement: Placement, isRebalanced = false): Warning[
 
 /** A plan knows nodes by their names alone: it cannot tell a new one from the one that had its name. */
 export function sameName(name: string): Warning {
-  const taken = `${name} goes and comes again, and the figures take it to keep its rows`
-  const says = `${taken}: plan the new node under another name to count all that it copies`
+  const taken = `${name} is removed and added again, so the plan assumes that it keeps its data`
+  const says = `${taken}: give the new node another name to count all the data that it streams`
   return { kind: 'same-name', about: name, says }
 }
 
@@ -39,7 +39,7 @@ function unreachable({ quotas, replication }: Placement): Warning[] {
     if (nodes >= all) return []
     const where = dc === '' ? 'the ring' : dc
     const higher = `is higher than its ${count(nodes, 'node')}`
-    const says = `Your replication factor ${all} for ${where} ${higher}: some copies cannot be kept`
+    const says = `Your replication factor ${all} for ${where} ${higher}: some replicas cannot be placed`
     return [{ kind: 'rf-unreachable', about: dc, says }]
   })
 }
@@ -55,8 +55,8 @@ function rackWarnings({ quotas, replication }: Placement, groups: readonly RackS
 }
 
 function fewRacks(dc: string, racks: number, copies: number): Warning {
-  const risk = 'a rack may hold two copies of a range, and losing it may lose the majority'
-  const says = `${dc} has ${racks} racks for ${copies} copies: ${risk}`
+  const risk = 'one rack may hold two replicas of a range, so losing that rack may lose quorum'
+  const says = `${dc} has ${racks} racks for replication factor ${copies}: ${risk}`
   return { kind: 'few-racks', about: dc, says }
 }
 
@@ -67,7 +67,7 @@ function smallRacks(racks: readonly RackShare[]): Warning[] {
     .filter(({ mean }) => mean > least * HOT)
     .map(({ dc, rack, nodes, mean }) => {
       const times = (mean / least).toFixed(2)
-      const more = `each holds ${times} times what a node of rack ${lightest} holds`
+      const more = `each owns ${times} times as much as a node in rack ${lightest}`
       const says = `rack ${rack} of ${dc} has ${count(nodes, 'node')}: ${more}`
       return { kind: 'small-rack' as const, about: `${dc}/${rack}`, says }
     })
@@ -95,8 +95,8 @@ function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placeme
 function hotNode(group: RackShare, placement: Placement, isRebalanced: boolean): Warning[] {
   const { ratio, fullest } = group
   if (ratio <= HOT || ratio <= HOT * bestRatio(group, placement)) return []
-  const end = isRebalanced ? ', even after the rebalance' : ': rebalance'
-  const says = `${fullest.id} holds ${ratio.toFixed(2)} times the mean of its rack${end}`
+  const end = isRebalanced ? ', even after the rebalance' : ': rebalance the ring'
+  const says = `${fullest.id} owns ${ratio.toFixed(2)} times its rack's mean${end}`
   return [{ kind: 'hot-node', about: fullest.id, says }]
 }
 
@@ -106,7 +106,7 @@ function withoutCopies({ ring, replication, quotas }: Placement): Warning[] {
   return empty.map((dc) => ({
     kind: 'no-copies',
     about: dc,
-    says: `nodes of ${dc || 'the ring'} hold nothing: the replication names no copies there`,
+    says: `nodes in ${dc || 'the ring'} store no data: the replication factor there is 0`,
   }))
 }
 

@@ -36,7 +36,7 @@ describe('at', () => {
   })
 
   test.each([[-1], [2], [0.5], [NaN]])('throws at %p of two', (index) => {
-    expect(() => at([7, 8], index)).toThrow(`index ${index} of a list of 2`)
+    expect(() => at([7, 8], index)).toThrow(`index ${index} is out of bounds for length 2`)
   })
 })
 

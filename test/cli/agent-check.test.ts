@@ -19,17 +19,17 @@ test('addresses, seeds as resolved, files and warnings are told', async () => {
   const given = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
   const lines = await checkLines(given, ['agent.yaml is empty.'], resolver)
   expect(lines).toEqual([
-    'An agent with these settings:',
+    'The agent would start with:',
     '  name          n1',
     '  cluster       murmuration',
-    '  place         dc1, rack1, 16 tokens',
+    '  location      dc1, rack1, 16 tokens',
     '  listens at    127.0.0.1:7000, UDP and TCP',
-    '  is reached at 127.0.0.1:7000',
+    '  advertises    127.0.0.1:7000',
     '  API           127.0.0.1:7980',
     '  seeds         n2:7946 (10.0.0.2:7946)',
-    '                n3:7946 (no address yet: ENOTFOUND n3)',
+    '                n3:7946 (not resolved: ENOTFOUND n3)',
     '  configuration no file',
-    `  data          ${resolve(dataDir)}, a new node`,
+    `  data          ${resolve(dataDir)}, new node`,
     'Note: agent.yaml is empty.',
     'Nothing was started.',
   ])
@@ -37,7 +37,7 @@ test('addresses, seeds as resolved, files and warnings are told', async () => {
 })
 
 test('an agent without --bind may take another place than the usual one', async () => {
-  const free = 'Note: While another agent runs here, this one takes the next free ports'
+  const free = 'Note: If another agent is running on this host'
   expect(await checkLines(configurationOf({}), [], resolver)).toEqual(
     expect.arrayContaining([expect.stringContaining(free)]),
   )
@@ -52,7 +52,7 @@ test('who would start a node that left the ring for good is told that it cannot 
   try {
     expect(await notes()).toEqual([])
     await noteLeft(dataDir)
-    expect(await notes()).toEqual([expect.stringMatching(/left the ring for good.*empty one/)])
+    expect(await notes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
   } finally {
     rmSync(dataDir, { recursive: true })
   }

@@ -95,7 +95,7 @@ describe('three agents', () => {
   test('a second start says that they run', async () => {
     const { code, err } = await cluster.murmur('local', 'up', '--detach')
     expect(code).toBe(1)
-    expect(err).toContain('A local cluster already runs in')
+    expect(err).toContain('A local cluster is already running in')
     expect(err).toContain('(n1, n2, n3)')
   })
 
@@ -114,7 +114,9 @@ onLinux('a command whose output does not fit on the disk says so', () => {
   const script = '"$0" "$1" version > /dev/full'
   const { status, stderr } = spawnSync('sh', ['-c', script, process.execPath, cluster.program])
   expect(status).toBe(1)
-  expect(String(stderr)).toBe('murmur: The output cannot be written (ENOSPC): is the disk full?\n')
+  expect(String(stderr)).toBe(
+    'murmur: Cannot write the output (ENOSPC). Check whether the disk is full.\n',
+  )
 })
 
 describe('a killed agent', () => {
@@ -155,7 +157,7 @@ describe('a killed agent', () => {
   test('says how to start it, when it is asked', async () => {
     const { code, err } = await cluster.ask('status', '--api', 'n2')
     expect(code).toBe(1)
-    expect(err).toContain('the connection was refused: start it with `murmur local restart n2`')
+    expect(err).toContain('(connection refused). Start it with `murmur local restart n2`')
   })
 
   test('comes back as itself: the same host id, a higher generation', async () => {
@@ -205,14 +207,14 @@ describe('the end, and a second start on the old data', () => {
     const { code, out } = await cluster.murmur('local', 'down')
     expect({ code, out }).toEqual({
       code: 0,
-      out: 'Stopped 2 agents. Data and logs stay in .murmur.\n',
+      out: 'Stopped 2 agents. Data and logs remain in .murmur.\n',
     })
     const port = Number(basePort) + 34
     const asked = await cluster.ask('status', '--api', `127.0.0.1:${port}`)
     expect(asked.code).toBe(1)
     expect(asked.out).toBe('')
     expect(asked.err.trim().split('\n')).toHaveLength(1)
-    expect(asked.err).toContain(`No agent answers at 127.0.0.1:${port}, the connection was refused`)
+    expect(asked.err).toContain(`127.0.0.1:${port} (connection refused)`)
   })
 
   /** In the foreground until it has said something, and then Ctrl-C. */
@@ -233,7 +235,7 @@ describe('the end, and a second start on the old data', () => {
     expect(statuses).toHaveLength(3)
     expect(statuses[2]).toContain('3 up')
     expect(out).toContain(before?.hostId ?? 'no host id')
-    expect(out.endsWith('Stopped 3 agents. Data and logs stay in .murmur.\n')).toBe(true)
+    expect(out.endsWith('Stopped 3 agents. Data and logs remain in .murmur.\n')).toBe(true)
     expect((await cluster.ask('local', 'list')).out).not.toContain('running')
   })
 
@@ -260,7 +262,7 @@ describe('the end, and a second start on the old data', () => {
       '--',
       '--bogus',
     )
-    expect([code, err]).toEqual([1, expect.stringContaining('n1 ended by itself')])
+    expect([code, err]).toEqual([1, expect.stringContaining('n1 exited')])
   })
 
   test('the advice for one agent needs no other', async () => {
@@ -280,7 +282,7 @@ describe('the end, and a second start on the old data', () => {
     const { code, err } = await cluster.murmur('local', 'up', '--detach')
     await new Promise((resolve) => server.close(resolve))
     expect(code).toBe(1)
-    expect(err).toMatch(`Port ${port}, which n2 needs for its gossip, is taken by something else`)
-    expect(err).toMatch(/give --base-port \d+\.\n$/)
+    expect(err).toMatch(`Port ${port}, which n2 needs for gossip`)
+    expect(err).toMatch(/try --base-port \d+\.\n$/)
   })
 })

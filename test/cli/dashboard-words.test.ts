@@ -379,6 +379,6 @@ test('copies that the command would refuse are refused in its words', () => {
   const problemOf = (replication: string): string | undefined =>
     drafts.keyspace('alter', 'shop', '').request({ values: { replication }, isRisked: false })
       .problem
-  for (const wrong of ['3', 'dc1=3=4', '']) expect(problemOf(wrong)).toMatch(/is none, give dc1=3/)
+  for (const wrong of ['3', 'dc1=3=4', '']) expect(problemOf(wrong)).toMatch(/dc1=3,dc2=2/)
   for (const right of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(problemOf(right)).toBeUndefined()
 })

@@ -81,7 +81,7 @@ describe('following', () => {
         const following = { url: `http://${address}`, path: '/v1/events', ...how, lost: tell }
         for await (const { data } of follow(following)) if (heard.push(data) === 2) stop.abort()
         expect(heard).toEqual(['number 1', 'number 2'])
-        expect(lost).toEqual([expect.stringContaining('said nothing for 100 ms')])
+        expect(lost).toEqual([expect.stringContaining('for 100 ms')])
       },
     )
   })

@@ -77,7 +77,7 @@ describe('health --all', () => {
     expect(code).toBe(1)
     expect(out).toMatch(/^n2 +TWO +unhealthy +A seed is silent\.$/m)
     expect(out).toMatch(/^n3 +- +unhealthy +it is down$/m)
-    expect(out).toMatch(/^n4 +127\.0\.0\.1:2 +unhealthy +No agent answers/m)
+    expect(out).toMatch(/^n4 +127\.0\.0\.1:2 +unhealthy +Cannot reach an agent/m)
     expect(err).toContain('3 of 4 agents not healthy (n2, n3, n4)')
   })
 
@@ -86,7 +86,7 @@ describe('health --all', () => {
     const { code, out } = await healthOfAll(READY, [far], ' --json')
     expect(code).toBe(0)
     const [, , third] = JSON.parse(out) as unknown[]
-    const says = expect.stringMatching(/^up by gossip; .* on its own host alone/)
+    const says = expect.stringMatching(/^up by gossip; .* only on loopback/)
     expect(third).toMatchObject({ name: 'n3', hostId: id('3'), api: null, healthy: true, says })
   })
 })

@@ -99,5 +99,5 @@ test('an empty file becomes a keyring, and who adds a token to a keyring is warn
   expect(await run(['key', 'new', keyring], world)).toBe(0)
   expect((await openKeyring(keyring)).keys).toHaveLength(1)
   expect(await run(['access', 'new', keyring, 'alice'], world)).toBe(0)
-  expect(world.err.text).toContain('If it is no tokens file, delete its last line')
+  expect(world.err.text).toContain('delete the line just added')
 })

@@ -191,7 +191,7 @@ test.each(['', '.', '..'])('no request is made for the key "%s"', async (key) =>
   const world = new FakeWorld()
   expect(await run(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
   expect(world.err.text).toBe(
-    `murmur: No request can name the key ${JSON.stringify(key)}. Use another one.\n`,
+    `murmur: The key ${JSON.stringify(key)} cannot be used in a URL path. Choose another key.\n`,
   )
 })
 

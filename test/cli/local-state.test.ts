@@ -83,7 +83,7 @@ describe('the state file', () => {
 
   test('whose folder is a file is refused in a sentence', () => {
     writeFileSync(join(dir, 'plain'), '')
-    expect(() => writeState(join(dir, 'plain'), stateWith())).toThrow('give another --dir')
+    expect(() => writeState(join(dir, 'plain'), stateWith())).toThrow('another --dir')
   })
 
   test('is not there, or cannot be understood', () => {
@@ -96,7 +96,7 @@ describe('the state file', () => {
       JSON.stringify({ format: 1, agents: [] }),
     ]) {
       writeFileSync(join(dir, 'cluster.json'), text)
-      expect(() => readState(dir)).toThrow('is no state of a local cluster')
+      expect(() => readState(dir)).toThrow('is not a valid state file')
     }
   })
 
@@ -149,7 +149,7 @@ describe('ports', () => {
       expect(await isFree(port)).toBe(false)
       const started = startCluster({ dir, count: 2, basePort: port, flags: [] })
       await expect(started).rejects.toThrow(
-        new RegExp(`^Port ${port}, which n1 needs for its gossip, is taken by something else`),
+        new RegExp(`^Port ${port}, which n1 needs for gossip, is already in use`),
       )
       expect(readState(dir)).toBeUndefined()
     } finally {
@@ -198,7 +198,7 @@ describe('what other commands do meanwhile', () => {
     const basePort = (await freeBase(20_000, 2)) ?? 0
     const started = startCluster({ dir, count: 2, basePort, flags: [] })
     writeState(dir, { ...stateWith(agent(1, played())), basePort })
-    await expect(started).rejects.toThrow('A local cluster already runs')
+    await expect(started).rejects.toThrow('A local cluster is already running')
   })
 
   test('is not forgotten with the process that was killed', async () => {
@@ -268,7 +268,7 @@ describe('a remembered process', () => {
     const world = new FakeWorld()
     expect(await run(['local', 'kill', 'n1', '--dir', dir], world)).toBe(1)
     expect(world.err.text).toBe(
-      `murmur: n1 is not running: \`murmur local restart n1 --dir ${dir}\` starts it.\n`,
+      `murmur: n1 is not running. Start it with \`murmur local restart n1 --dir ${dir}\`.\n`,
     )
     expect(await run(['local', 'down', '--dir', dir], world)).toBe(0)
   })
@@ -279,7 +279,7 @@ describe('agents that another user started', () => {
     writeFileSync(join(dir, 'n1'), '')
     const call = { program: process.execPath, args: [] }
     const start = (): unknown => startAgent(stateWith(agent(1)), agent(1), dir, call)
-    expect(start).toThrow('log cannot be written (')
+    expect(start).toThrow('/log (')
   })
 
   test('and where they take no signal', async () => {
@@ -291,7 +291,7 @@ describe('agents that another user started', () => {
     try {
       const world = new FakeWorld()
       expect(await run(['local', 'down', '--dir', dir], world)).toBe(1)
-      expect(world.err.text).toMatch(/^murmur: n1 cannot be signalled \(kill EPERM\): do this as /)
+      expect(world.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
     } finally {
       kill.mockRestore()
     }
@@ -341,7 +341,7 @@ describe('local commands', () => {
       const other = new FakeWorld()
       expect(await run(['local', ...command, '--dir', dir], other)).toBe(1)
       expect(other.err.text).toBe(
-        `murmur: There is no local cluster in ${dir}: \`murmur local up --dir ${dir}\` makes one.\n`,
+        `murmur: There is no local cluster in ${dir}. Start one with \`murmur local up --dir ${dir}\`.\n`,
       )
     }
   })
@@ -351,7 +351,7 @@ describe('local commands', () => {
     const world = new FakeWorld()
     const under = join(dir, 'file', 'here')
     expect(await run(['local', 'up', '--secure', '--dir', under], world)).toBe(1)
-    expect(world.err.text).toMatch(/^murmur: The keyring .* cannot be written: /)
+    expect(world.err.text).toMatch(/^murmur: Cannot write the keyring /)
   })
 
   test('a state that cannot be read hides no other failure', async () => {
@@ -360,13 +360,13 @@ describe('local commands', () => {
     const world = new FakeWorld()
     world.cwd = dir
     expect(await run(['status', '--api', '127.0.0.1:2'], world)).toBe(1)
-    expect(world.err.text).toMatch(/^murmur: No agent answers at 127\.0\.0\.1:2, /)
+    expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
   })
 
   test('a name that is none: which there are', () => {
     writeState(dir, stateWith(agent(2), agent(13)))
     expect(() => agentOf(dir, 'n14')).toThrow(
-      `There is no agent n14 in ${dir}, did you mean n13? There are n2, n13.`,
+      `There is no agent n14 in ${dir}, did you mean n13? The agents are n2, n13.`,
     )
   })
 })
@@ -417,7 +417,7 @@ test('the last words of an agent are those since its last start', async () => {
 
 test('flags of the last start that are not given again are named', () => {
   const former = ['--expect', '3', '--kv', '--profile', 'calm']
-  expect(droppedText(former, ['--profile=wan'])).toMatch(/ had --kv\. .*up -- FLAGS/)
+  expect(droppedText(former, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
   expect(droppedText(former, former.slice(2))).toBe('')
 })
 
@@ -433,7 +433,7 @@ test('a cluster forms without a node that has ended for being replaced, but not 
       const formed = () =>
         untilFormed(dir, agents, new AbortController().signal, (line) => said.push(line))
       writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
-      await expect(formed()).rejects.toThrow('n2 ended by itself')
+      await expect(formed()).rejects.toThrow('n2 exited')
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
       expect((await formed())?.nodes).toHaveLength(1)
       expect(said).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
@@ -493,7 +493,7 @@ test('who kills agents is advised to ask one that is left, and none where none i
 test('an agent whose port no command may ask is not waited for', async () => {
   const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
   const formed = untilFormed(dir, agents, AbortSignal.timeout(3000), () => undefined)
-  await expect(formed).rejects.toThrow(/n1 cannot be asked.*another --base-port/)
+  await expect(formed).rejects.toThrow(/n1 .*another --base-port/)
 })
 
 test('what was grave while agents started is not the last word on them', async () => {

@@ -170,7 +170,7 @@ describe('a lock that is lost', () => {
     lose()
     const { code, err } = await ended
     expect(code).toBe(125)
-    expect(err).toMatch(new RegExp(`^murmur: .*${why}.* The command was ended\\.\n$`))
+    expect(err).toMatch(new RegExp(`^murmur: .*${why}.* The command was terminated\\.\n$`))
   })
 
   test.each([

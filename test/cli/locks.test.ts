@@ -96,7 +96,7 @@ test('--watch says in a sentence that its agent is gone', async () => {
       expect(await run(['locks', '--watch', '--api', api], world)).toBe(1)
     },
   )
-  expect(world.err.text).toMatch(/^murmur: No agent answers at .*\n$/)
+  expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at .*\n$/)
 })
 
 test('explain lock begins with a sentence, and says what each voter knows', async () => {

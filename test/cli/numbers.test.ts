@@ -6,5 +6,5 @@ test('a whole number may be written in each way that --key-bytes of a release to
     512, 512, 512, 1000, 512,
   ])
   for (const text of ['', ' ', '1.5', '-1', '1001', 'many'])
-    expect(() => whole(0, 1000)(text)).toThrow('Give a whole number from 0 to 1000.')
+    expect(() => whole(0, 1000)(text)).toThrow('an integer from 0 to 1000.')
 })

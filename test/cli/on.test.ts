@@ -50,7 +50,7 @@ test('the command gets the event, one at a time', async () => {
   expect(first).toMatch(`member.down n2\\u001b[31m ${id('2')} {`)
   expect(JSON.parse(first.slice(first.indexOf('{')))).toMatchObject({ node: 'n2\u001b[31m' })
   expect(second).toMatch(/^member\.up n3 /)
-  expect(world.err.text).toMatch(/^member\.down n2\\u001b\[31m: sh ended with 3 after /)
+  expect(world.err.text).toMatch(/^member\.down n2\\u001b\[31m: sh exited with 3 after /)
   expect(agent.requests).toEqual([])
 })
 
@@ -58,7 +58,7 @@ test('--once: of two that run the same, one runs it; another takes over from one
   const script = 'echo $MURMUR_NODE >>once; sleep 0.2'
   const [one, other] = [await on(script, '--once'), await on(script, '--once')]
   agent.announce('member.down', down('4'))
-  await until(() => [one, other].some(({ world }) => world.err.text.includes('ended with 0')))
+  await until(() => [one, other].some(({ world }) => world.err.text.includes('exited with 0')))
   expect(read('once')).toBe('n4\n')
   expect(new Set(agent.requests).size).toBe(1)
   expect(agent.requests).toHaveLength(2)
@@ -67,7 +67,7 @@ test('--once: of two that run the same, one runs it; another takes over from one
   const [runner, heir] = one.world.err.text === '' ? [other, one] : [one, other]
   agent.holder?.destroy()
   agent.free()
-  await until(() => heir.world.err.text.includes('ended with 0'))
+  await until(() => heir.world.err.text.includes('exited with 0'))
   expect(read('once')).toBe('n4\nn4\n')
   for (const { world } of [runner, heir]) {
     world.interrupt()
@@ -82,7 +82,7 @@ test('--once: what each agent tells with an id of its own is one event', async (
   agent.announce('view.changed', { id: 'b-9', size: 5, joined: ['n5', 'n4'], gone: [] })
   await until(() => agent.requests.length === 2)
   expect(new Set(agent.requests).size).toBe(1)
-  await until(() => world.err.text.includes('ended with 0'))
+  await until(() => world.err.text.includes('exited with 0'))
   expect(read('shared')).toBe('view.changed\n')
   world.interrupt()
   world.interrupt()
@@ -134,7 +134,7 @@ test('a name that no event has is a slip of the fingers', async () => {
   const world = new FakeWorld()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
   await run(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
-  expect(world.err.text.match(/(?<=known as ).*/g)).toEqual([
+  expect(world.err.text.match(/(?<=Unknown event ).*/g)).toEqual([
     'member.dwon: did you mean member.down?',
     'x: docs/api.md lists the events.',
     'y.*: docs/api.md lists the events.',
@@ -173,5 +173,5 @@ test('a command that may not be run is not said to be missing', async () => {
   world.env = { MURMUR_API: agent.api }
   writeFileSync(join(folder, 'page.sh'), 'true\n')
   expect(await run(['on', 'member.down', '--', './page.sh'], world)).toBe(126)
-  expect(world.err.text).toContain('./page.sh cannot be run')
+  expect(world.err.text).toContain('Cannot run ./page.sh')
 })

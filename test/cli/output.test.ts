@@ -96,7 +96,7 @@ test('a working directory that was deleted is named, where it is needed', () => 
   expect(bash(`${gone} murmur token a && murmur local list`)).toEqual({
     status: 1,
     out: expect.stringContaining(' a\n'),
-    err: 'murmur: The working directory was deleted: change into another one.\n',
+    err: 'murmur: The working directory has been deleted. Change to another directory.\n',
   })
 })
 
@@ -112,7 +112,7 @@ test('a line that does not fit on the disk leaves the other keys as they are', (
   writeFileSync(file, held, { mode: 0o600 })
   // No file may grow beyond 1 KiB.
   const { status, err } = bash("trap '' XFSZ; ulimit -f 1; murmur key new keyring")
-  expect([status, err]).toEqual([1, expect.stringContaining('keyring cannot be written')])
+  expect([status, err]).toEqual([1, expect.stringContaining('EFBIG')])
   expect(readFileSync(file, 'utf8')).toBe(held)
 })
 

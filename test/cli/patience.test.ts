@@ -27,7 +27,7 @@ afterAll(() => {
 test('a question that can be broken off ends in time all the same', async () => {
   const stop = new AbortController()
   const asked = ask(url, 'GET /v1/status', {}, { patience: 200, signal: stop.signal })
-  await expect(asked).rejects.toThrow('did not answer in time')
+  await expect(asked).rejects.toThrow('timed out')
   expect(stop.signal.aborted).toBe(false)
 })
 

@@ -98,19 +98,23 @@ describe('plan', () => {
     const { nodes, moved } = v.parse(Change, json)
     expect(moved).toBeGreaterThan(0)
     expect(nodes.map(({ name }) => name)).toEqual(['n1', 'n3', 'n4', 'm2', 'n2', 'n5', 'n6'])
-    expect(await plan('change', ...changes)).toMatch(/^n1 leaves, m2 replaces n2, 2 copies in dc1,/)
+    expect(await plan('change', ...changes)).toMatch(
+      /^n1 leaves, m2 replaces n2, replication factor 2 in dc1,/,
+    )
   })
 
   test('change warns that a node which leaves and comes again is taken to keep its rows', async () => {
     const again = (name: string): Promise<string> =>
       plan('change', '--remove', 'n1', '--add', `${name}:dc1:r1`)
-    expect(await again('n1')).toMatch(/^Warning: n1 goes and comes again.*another name/m)
+    expect(await again('n1')).toMatch(/^Warning: n1 is removed and added again.*another name/m)
     expect(await again('n7')).not.toMatch(/comes again/)
   })
 
   test('change counts what the replicas that stay copy before there are fewer', async () => {
     const fewer = ['--rf', 'dc1=2', '--data', '1GiB']
-    expect(await plan('change', ...fewer)).toMatch(/^2 copies in dc1\. .* data moves, 2(\.0+)? GiB/)
+    expect(await plan('change', ...fewer)).toMatch(
+      /^replication factor 2 in dc1\. .* data moves, 2(\.0+)? GiB/,
+    )
     const json: unknown = JSON.parse(await plan('change', ...fewer, '--svg', 'few.svg', '--json'))
     expect(json).toMatchObject({
       moved: expect.closeTo(2),
@@ -125,7 +129,7 @@ describe('plan', () => {
   })
 
   test.each([
-    [['change'], /nothing is to change/],
+    [['change'], /--add, --remove/],
     [['change', '--remove', 'n9'], /there is no node n9, did you mean n1\?$/],
   ])('%j is wrong use', async (args, says) => {
     const [what = '', ...rest] = args
@@ -182,7 +186,9 @@ describe('plan', () => {
   test.each(['--add=n7', '--rf=x', '--rack=n1', '--replace=n1', '--data=much', '--tokens=0'])(
     'change %s is refused with an example',
     async (flag) => {
-      await expect(plan('change', flag)).rejects.toThrow(/Give/)
+      await expect(plan('change', flag)).rejects.toThrow(
+        expect.objectContaining({ code: 'commander.invalidArgument' }),
+      )
     },
   )
 })

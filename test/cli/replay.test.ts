@@ -127,7 +127,7 @@ describe('agents that are recorded', () => {
     expect(code).toBe(0)
     expect(out).toContain('event member.down n3 accused by')
     expect(out).toMatch(/from 127\.0\.0\.1:\d+: ping \d+ for n1/)
-    expect(out).toContain('The same up to here, trace hash ')
+    expect(out).toContain('Identical up to here, trace hash ')
     expect(out).toMatch(/^DN {2}n3 /m)
     expect(out).toMatch(/^\d\d:\d\d:\d\d\.\d{3} {2}n3 +down /m)
     expect(out).toMatch(/^ {2}verdicts\.\w+ +\d+$/m)
@@ -150,10 +150,10 @@ describe('a replay that cannot be', () => {
     ['of an empty file', ['empty.rec'], 1, 'empty.rec is empty.'],
     ['of a foreign file', ['letter.rec'], 1, 'letter.rec is not an agent recording.'],
     ['without a file', [], 2, "missing required argument 'FILE'"],
-    ['until no time', ['n1.rec', '--until', 'noon'], 2, 'Give +SECONDS or a time'],
+    ['until no time', ['n1.rec', '--until', 'noon'], 2, '+SECONDS or a time'],
     ['until a time before it', ['n1.rec', '--until', '2001-01-01'], 1, 'the file begins at '],
     ['until two things', ['n1.rec', '--until', '+1', '--until-event', 'x'], 2, 'not both'],
-    ['until an event that was not', ['n1.rec', '--until-event', 'x'], 1, 'no x was told in these'],
+    ['until an event that was not', ['n1.rec', '--until-event', 'x'], 1, 'no x event'],
   ])('%s is one sentence', async (_, args, exitCode, sentence) => {
     put('empty.rec', '')
     put('letter.rec', 'Dear Sir or Madam')
@@ -169,7 +169,7 @@ describe('a replay that cannot be', () => {
     put('damaged.rec', bytes)
     const { code, out, err } = await replay('damaged.rec')
     expect(code).toBe(1)
-    expect(out).toContain('The file is damaged behind this step')
-    expect(err).toMatch(/damaged behind step \d+; what is above is whole/)
+    expect(out).toContain('The file is corrupt after this step')
+    expect(err).toMatch(/corrupt after step \d+/)
   })
 })

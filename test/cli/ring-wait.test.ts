@@ -223,7 +223,7 @@ test.each<[string, RegExp, readonly Look[]]>([
   ],
   [
     'withdraws what is not decided',
-    /^it was withdrawn/,
+    /was withdrawn/,
     [{ epoch: 5, intents: { a: 7 } }, { epoch: 5 }],
   ],
   [
@@ -247,7 +247,7 @@ test.each([
   ['while the new copies are read', 6],
 ])('an agent that ends %s has crashed: that is a failure', async (_, seen) => {
   const { text } = await waitFor(DONE.slice(0, seen), { ends: true })
-  expect(text).toMatch(/^CommandFailure: No agent answers at/)
+  expect(text).toMatch(/^CommandFailure: Cannot reach an agent at/)
 })
 
 /** `cluster found --wait` at an agent that founds after so many looks. */

@@ -108,7 +108,7 @@ describe('asking an agent', () => {
         expect(await called).toEqual({
           code: 0,
           out: '',
-          err: 'murmur: Some events were missed: the agent no longer has them.\n',
+          err: 'murmur: Some events were missed: the agent no longer has them in its buffer.\n',
         })
       },
     ))
@@ -118,7 +118,7 @@ describe('asking an agent', () => {
       expect(await call(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
         out: '',
-        err: `murmur: No node called n9 is known here: \`murmur status -r --api ${address}\` lists the names.\n`,
+        err: `murmur: No node called n9 is known here: \`murmur status -r --api ${address}\` lists the node names.\n`,
       })
     }))
 
@@ -131,7 +131,7 @@ describe('asking an agent', () => {
       async (address) => {
         const { code, err } = await call(['describering', 'shop', '--api', address])
         expect(code).toBe(1)
-        expect(err).toContain('nothing at GET /v1/ranges: the agent is older than this command')
+        expect(err).toContain('nothing at GET /v1/ranges: this agent is older')
       },
     ))
 
@@ -148,7 +148,7 @@ describe('asking an agent', () => {
       async (address) => {
         const { code, err } = await call(['status', '--api', address])
         expect(code).toBe(1)
-        expect(err).toContain('answered /v1/status with something else than an agent does')
+        expect(err).toContain('to /v1/status (')
       },
     ))
 
@@ -160,7 +160,7 @@ describe('asking an agent', () => {
           expect(await call([...words.split(' '), '--api', address])).toEqual({
             code: 1,
             out: '',
-            err: `murmur: ${address} answered with HTTP status 200; is an agent listening there?\n`,
+            err: `murmur: ${address} responded with HTTP status 200. Check that it is a murmur agent.\n`,
           })
       },
     ))
@@ -172,7 +172,7 @@ describe('asking an agent', () => {
         const { code, err } = await call(['info', '--api', address])
         expect(code).toBe(1)
         expect(err).toBe(
-          `murmur: ${address} answered with HTTP status 500; is an agent listening there?\n`,
+          `murmur: ${address} responded with HTTP status 500. Check that it is a murmur agent.\n`,
         )
       },
     ))
@@ -185,8 +185,8 @@ describe('an agent that is not there', () => {
     expect(code).toBe(1)
     expect(out).toBe('')
     expect(err).toBe(
-      'murmur: No agent answers at 127.0.0.1:2, the connection was refused: start one with ' +
-        '`murmur agent` or `murmur local up`, or name another with --api HOST:PORT.\n',
+      'murmur: Cannot reach an agent at 127.0.0.1:2 (connection refused). Start one with ' +
+        '`murmur agent` or `murmur local up`, or use another agent with --api HOST:PORT.\n',
     )
   })
 
@@ -197,7 +197,7 @@ describe('an agent that is not there', () => {
       try {
         const { code, err } = await call([command, '--api', '127.0.0.1:2'])
         expect(code).toBe(1)
-        expect(err).toMatch(/^murmur: The token in \/nowhere\/at\/all\/token cannot be read: /)
+        expect(err).toMatch(/^murmur: Cannot read the API token in \/nowhere\/at\/all\/token: /)
       } finally {
         delete process.env['MURMUR_TOKEN_FILE']
       }
@@ -207,7 +207,7 @@ describe('an agent that is not there', () => {
   test('nor is one behind a name that does not resolve', async () => {
     const { code, err } = await call(['status', '--api', 'nowhere.invalid:7980'])
     expect(code).toBe(1)
-    expect(err).toMatch(/No agent answers at nowhere\.invalid:7980, (there is no host|the name)/)
+    expect(err).toMatch(/nowhere\.invalid:7980 \((unknown host|temporary DNS)/)
   })
 })
 
@@ -224,17 +224,13 @@ describe('wrong use: one sentence, exit code 2', () => {
     ['a missing argument', ['explain'], "missing required argument 'node'"],
     ['too many arguments', ['status', 'ks', 'now'], 'too many arguments'],
     ['a flag without its value', ['status', '--api'], 'argument missing'],
-    ['an address that is none', ['status', '--api', '::::'], '--api :::: is no address'],
-    [
-      'a port alone',
-      ['status', '--api', '7980'],
-      'give HOST:PORT or a URL, such as 127.0.0.1:7980',
-    ],
-    ['a count that is none', ['local', 'up', '-n', '0'], 'Give a whole number from 1 to 200'],
+    ['an address that is none', ['status', '--api', '::::'], '--api :::: is not valid'],
+    ['a port alone', ['status', '--api', '7980'], 'HOST:PORT or a URL, such as 127.0.0.1:7980'],
+    ['a count that is none', ['local', 'up', '-n', '0'], 'from 1 to 200'],
     ['a port that is none', ['local', 'up', '--base-port', '80'], 'from 1024 to 65535'],
-    ['a time that is none', ['local', 'up', '--for', 'soon'], 'Give seconds'],
+    ['a time that is none', ['local', 'up', '--for', 'soon'], 'seconds from'],
     ['a ratio that is none', ['rebalance', '--bar', '1,1'], 'from 1.001 to 10'],
-    ['no room above the base port', ['local', 'up', '--base-port', '65530'], 'give at most 65497'],
+    ['no room above the base port', ['local', 'up', '--base-port', '65530'], '65497'],
   ]
   test.each(cases)('%s', async (_, args, says) => {
     const { code, out, err } = await call(args)
@@ -248,7 +244,7 @@ describe('wrong use: one sentence, exit code 2', () => {
   test('mistakes in the settings of an agent are told all at once, with the range', async () => {
     const { code, err } = await call(['agent', '--tokens', '0', '--bind', 'here', '--profile', 'x'])
     expect(code).toBe(2)
-    expect(err).toContain('3 settings are not valid, nothing was started:')
+    expect(err).toContain('3 settings are invalid')
     expect(err).toContain('--tokens: "0" is not valid; expected 1 to 1024 tokens')
     expect(err).toContain('--bind: "here" is not valid; expected HOST:PORT')
     expect(err).toContain('--profile: "x" is not valid; expected one of lan, calm, wan')
@@ -257,7 +253,7 @@ describe('wrong use: one sentence, exit code 2', () => {
   test('a time for agents that are to stay is said to do nothing', async () => {
     const words = ['local', 'up', '--detach', '--for', '9', '--base-port', '65530']
     const { err } = await call(words)
-    expect(err).toMatch(/^--for does nothing with --detach: .* local down` ends the agents\.\n/)
+    expect(err).toMatch(/^--for has no effect with --detach.* local down`\.\n/)
   })
 
   test('no command at all: the help, on stderr', async () => {
@@ -282,7 +278,7 @@ describe('what fingers know from elsewhere', () => {
   })
 
   test('the node that was named is in the answer', async () => {
-    expect((await call(['removenode', 'n3'])).err).toContain('is `murmur remove n3` here')
+    expect((await call(['removenode', 'n3'])).err).toContain('`murmur remove n3`')
     expect((await call(['force-leave', 'n3'])).err).toContain('`murmur forget n3`')
     expect((await call(['force-leave', '-prune', 'n3'])).err).toContain('`murmur forget NODE`')
     expect((await call(['removenode', 'status'])).err).toContain('`murmur remove NODE`')
@@ -292,8 +288,8 @@ describe('what fingers know from elsewhere', () => {
     ['-h 10.0.0.1 -p 7980 status', 'status --api 10.0.0.1:7980'],
     ['-h 10.0.0.1 endpoints shop a', 'endpoints shop a --api 10.0.0.1'],
     ['-p 7981 info -T', 'info -T --api 127.0.0.1:7981'],
-    ['--host ::1 --port 7980 -u me -pw secret kv get shop a', 'kv get shop a --api [::1]:7980'],
-    ['-h ::1 status', 'status --api [::1]'],
+    ['--host ::1 --port 7980 -u me -pw secret kv get shop a', "kv get shop a --api '[::1]:7980'"],
+    ['-h ::1 status', "status --api '[::1]'"],
     ['-h n2 -p 7199 removenode n3', 'remove n3 --api n2:7199'],
     ['--api n2 lock a -- echo hi', 'lock a --api n2 -- echo hi'],
     ['--api n2 status -r', 'status -r --api n2'],
@@ -303,9 +299,7 @@ describe('what fingers know from elsewhere', () => {
   test.each(answered)('murmur %s', async (given, words) => {
     const { code, out, err } = await call(given.split(' '))
     expect({ code, out }).toEqual({ code: 2, out: '' })
-    expect(err).toBe(
-      `murmur: The agent to ask is named after the command here: \`murmur ${words}\`.\n`,
-    )
+    expect(err).toBe(`murmur: Name the agent after the command: \`murmur ${words}\`.\n`)
   })
 
   test('-h stays help, before a command and behind one', async () => {
@@ -315,8 +309,8 @@ describe('what fingers know from elsewhere', () => {
   })
 
   test('a name of two words has an answer of its own', async () => {
-    expect((await call(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3` here')
-    expect((await call(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY` here')
+    expect((await call(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3`')
+    expect((await call(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY`')
     expect((await call(['snapshot', 'status', 'x'])).err).toContain('`murmur snapshot list FILE`')
     expect((await call(['lease', 'grant', '5'])).err).toContain('There is no `lease` here')
   })
@@ -325,7 +319,7 @@ describe('what fingers know from elsewhere', () => {
     expect(await call(['--json', 'status', '-r'])).toEqual({
       code: 2,
       out: '',
-      err: 'murmur: Flags stand after the command here: `murmur status -r --json`.\n',
+      err: 'murmur: Put flags after the command: `murmur status -r --json`.\n',
     })
     expect((await call('--try lock a -- ls'.split(' '))).err).toContain('lock a --try -- ls`')
     const quoted = await call(['--json', 'kv', 'put', 'shop', "it's", 'a -- b'])

@@ -87,7 +87,7 @@ test('--wait outlives a question that gets no answer, and no agent that is gone'
     expect([asked, world.out.text]).toEqual([3, 'n5 may stop now.\n'])
     ;[asked, silent] = [0, Infinity]
     expect(await run(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
-    expect(world.err.text).toContain('No agent answers')
+    expect(world.err.text).toContain('Cannot reach an agent')
   })
 })
 
@@ -222,7 +222,7 @@ describe('a node that is named', () => {
     ['is down', { liveness: 'down' }, 'n2 is not there'],
     ['has two words', { liveness: 'down', name: 'my db' }, "`murmur explain 'my db' --api "],
     ['does not say where its API is', { api: '' }, 'type `murmur leave` on its host, or'],
-    ['keeps its API to its host', { address: '10.0.0.2:7946' }, 'listens on its own host alone'],
+    ['keeps its API to its host', { address: '10.0.0.2:7946' }, 'only on loopback'],
     ['is another by now', { hostId: id('3') }, 'nothing was done'],
   ])('that %s: nothing is stopped, and the answer says what to do', async (_, other, says) => {
     const { code, err, requests } = await stopped('leave n2', other)

@@ -107,7 +107,7 @@ describe.each(shells)('written by %s', (_, written) => {
 })
 
 test.each([
-  ['snapshot save plain/x --api 127.0.0.1:2', 'No agent answers'],
+  ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
   ['key new FOLDER', 'is a folder. Name a file.'],
 ])('murmur %s says in a sentence why it cannot', async (call, said) => {
   writeFileSync(file('plain'), '')
@@ -133,20 +133,16 @@ describe('a file that no parser should be given', () => {
   })
 
   test.each([
-    ['nested', `a: ${nested}`, 'it nests more than 100 levels'],
+    ['nested', `a: ${nested}`, 'nested more than 100 levels'],
     [
       'nested by lines',
       Array.from({ length: 300 }, (_, i) => `${' '.repeat(i)}a:\n`).join(''),
-      'it nests more than 100 levels',
+      'nested more than 100 levels',
     ],
-    ['that holds itself', 'seeds: &a [*a]\n', 'it nests more than 100 levels'],
-    ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'it nests more than 100 levels'],
+    ['that holds itself', 'seeds: &a [*a]\n', 'nested more than 100 levels'],
+    ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'nested more than 100 levels'],
     ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'more than 100'],
-    [
-      'too large',
-      '#'.repeat(CONFIGURATION_BYTES + 1),
-      `it has more than ${CONFIGURATION_BYTES} bytes`,
-    ],
+    ['too large', '#'.repeat(CONFIGURATION_BYTES + 1), `larger than ${CONFIGURATION_BYTES} bytes`],
   ])('is named: %s', async (_, text, says) => {
     writeFileSync(file('bad.yaml'), text)
     expect(await load('bad.yaml')).toEqual({
@@ -162,6 +158,6 @@ describe('a file that no parser should be given', () => {
     writeFileSync(file('bad.json'), `{ "a": ${nested}${']'.repeat(200_000)} }`)
     expect(await load('bad.json')).toMatchObject({ kind: 'refused' })
     expect(await call('plan ownership --topology bad.json')).toBe(2)
-    expect(world.err.text).toContain('it nests more than 100 levels')
+    expect(world.err.text).toContain('nested more than 100 levels')
   })
 })

@@ -146,9 +146,9 @@ test('warns once of each mistake that a program in JavaScript makes, and goes on
   const said = warnings.mock.calls.map(([text]) => String(text))
   warnings.mockRestore()
   expect(said).toEqual([
-    expect.stringContaining('A value is text or bytes, not a promise: await it.'),
-    expect.stringContaining('The key is text, not a promise: await it.'),
-    expect.stringContaining("Say whom to ask as { agents: 'HOST:PORT' }"),
+    expect.stringContaining('A value must be a string or bytes, not a promise'),
+    expect.stringContaining('The key must be a string, not a promise'),
+    expect.stringContaining("{ agents: 'HOST:PORT' }"),
   ])
 })
 
@@ -264,7 +264,7 @@ describe('agents of the test', () => {
     process.env[TOKEN_VARIABLE] = path
     await expect(new Client({ agents: apiOf(1) }).alive()).rejects.toMatchObject({
       ...{ name: 'ClientError', code: 'token.unreadable' },
-      message: `The token in ${path} cannot be read: a token is one word.`,
+      message: `Cannot read the API token in ${path}: a token must be a single word of ASCII characters.`,
       next: expect.stringContaining('murmur access new'),
     })
     // An empty name is none.
@@ -280,7 +280,7 @@ describe('agents of the test', () => {
         // It may have done it.
         await expect(client.put('shop', 'once', '1')).rejects.toMatchObject({
           code: 'agent.silent',
-          next: 'A write may have been done all the same: look before you repeat it.',
+          next: 'A write may have succeeded. Check before you retry it.',
         })
         const reader = new Client({ agents: [broken, apiOf(1)] })
         expect((await reader.get('shop', 'once')).found).toBe(false)
@@ -323,7 +323,7 @@ describe('agents of the test', () => {
         await expect(asked).rejects.toMatchObject({ code: 'answer.strange' })
       },
     )
-    expect(() => new Client({ agents: 'http://' })).toThrow('http:// is no address')
+    expect(() => new Client({ agents: 'http://' })).toThrow('http:// is not a valid address')
   })
 })
 

@@ -163,11 +163,11 @@ describe('a plan', () => {
 
   test.each<[WhatIf, RegExp]>([
     [{ kind: 'remove', name: 'aa' }, /no node aa, did you mean a\?/],
-    [{ kind: 'replace', name: 'a', by: 'b' }, /b is there already/],
+    [{ kind: 'replace', name: 'a', by: 'b' }, /b is already in the ring/],
     [{ kind: 'rack', name: 'x', rack: 'r' }, /no node x/],
-    [{ kind: 'add', member: { id: 'a', dc: 'dc1', rack: 'r' } }, /a is there already/],
+    [{ kind: 'add', member: { id: 'a', dc: 'dc1', rack: 'r' } }, /a is already in the ring/],
     [{ kind: 'copies', dc: 'dc9', factor: { all: 1, transient: 0 } }, /no node is in dc9/],
-    [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }, /give DC=COPIES/],
+    [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }, /DC=FACTOR/],
   ])('of %j is refused', (change, says) => {
     const result = planChange(topology(good), [change])
     expect(result.kind === 'refused' && result.says).toMatch(says)
@@ -196,7 +196,7 @@ describe('a plan', () => {
     const nodes = ['0', '1', '2'].map((place) => node(`n${place}`, `r${place}`, place))
     const late = node('n3', 'r3', '6917529027641081856')
     expect(said({ ...good, nodes: [...nodes, late], replication: { dc1: 2 } })).toContainEqual(
-      expect.stringMatching(/^rack r0 of dc1 has 1 node: .* what a node of rack r2 holds$/),
+      expect.stringMatching(/^rack r0 of dc1 has 1 node: .* rack r2$/),
     )
   })
 
@@ -239,7 +239,7 @@ describe('pictures', () => {
 
   test('of nothing moving say so', () => {
     const placement = placementOf(topology(good))
-    expect(drawPlan(compare(placement, placement))).toContain('Nothing is copied.')
+    expect(drawPlan(compare(placement, placement))).toContain('No data is streamed.')
   })
 
   test('of the terminal show who owns what', () => {
@@ -259,7 +259,7 @@ test('a node beyond the most that can be planned is refused', () => {
   const nodes = Array.from({ length: 65_535 }, (_, i) => ({ name: `n${i}`, tokens: [i] }))
   const full = topology({ strategy: 'SimpleStrategy', replication: 1, nodes })
   const member = { id: 'one more', dc: 'dc1', rack: 'rack1' }
-  const says = 'at most 65535 nodes can be planned'
+  const says = 'a plan can have at most 65535 nodes'
   expect(planChange(full, [{ kind: 'add', member }])).toEqual({ kind: 'refused', says })
   expect(() => Ring.of(full.nodes).with({ ...member, tokens: [] })).toThrow('65536 members')
 })

@@ -55,7 +55,7 @@ describe('a mistake in the module is told', () => {
   const machine: SimulatedMachine = { wakeAt: 1000, wake: () => [], receive: () => [] }
   const telling = { kind: 'event', event: { kind: 'up', member: 'n99' } } as const
   test.each<[string, Partial<SimulatedMachine>, string]>([
-    ['a time that is none', { wakeAt: NaN }, 'wakeAt of n1 is NaN'],
+    ['a time that is none', { wakeAt: NaN }, 'wakeAt of n1 must be a time, not NaN'],
     [
       'an error',
       {
@@ -65,7 +65,7 @@ describe('a mistake in the module is told', () => {
       },
       'wake() of n1 failed: Error: oops at ',
     ],
-    ['news of nobody', { wake: () => [telling] }, 'n1 tells of n99, and no node is called so'],
+    ['news of nobody', { wake: () => [telling] }, 'unknown node n99'],
   ])('%s', (_, wrong, says) => {
     const protocol = { start: () => ({ ...machine, ...wrong }) }
     expect(() => measured(detection, { nodes: 3 }, protocol)).toThrow(says)

@@ -45,7 +45,7 @@ test('help and completion offer every experiment', async () => {
 
 test('a crash that nobody detected is no fast detection', () => {
   const { runs, table } = named('swim')
-  expect(() => table(runs.map(() => ({ detectionFirstMs: null })))).toThrow('nobody detected')
+  expect(() => table(runs.map(() => ({ detectionFirstMs: null })))).toThrow('no node detected')
 })
 
 test('every experiment has a row for each published value, also where little was measured', () => {

@@ -13,12 +13,12 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
   const names = bars.map(({ name }) => name)
   const colour = ({ name }: { name: string }): string => inkOf(name)
   const svg = draw(
-    { label: 'False alarms by configuration', height: 70 + 30 * bars.length },
+    { label: 'False alarms by protocol', height: 70 + 30 * bars.length },
     {
       marginLeft: 150,
       marginRight: 70,
       x: {
-        label: 'healthy nodes called down',
+        label: 'healthy nodes marked down',
         labelArrow: 'none',
         grid: true,
         // There is no fifth of an alarm.
@@ -42,10 +42,10 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
     },
   )
   return {
-    title: 'False alarms by configuration',
+    title: 'False alarms by protocol',
     caption:
-      'How often nodes were called down that ran and had no fault. Full: by nodes without a ' +
-      'fault; pale: by nodes with one.',
+      'How often a running, healthy node was marked down. Solid: by healthy nodes. Pale: by ' +
+      'impaired nodes.',
     svg,
     data: bars.map(({ name, all, healthy }) => ({
       protocol: name,

@@ -24,12 +24,12 @@ export function detectionDrawing(arms: readonly Arm[]): Drawing | undefined {
   if (known.length === 0) return undefined
   const longest = known.reduce((most, { took }) => Math.max(most, took.at(-1) ?? 0), 0)
   const svg = draw(
-    { label: 'Time until a crash is known, by configuration', height: 70 + 34 * rows.length },
+    { label: 'Crash detection time by protocol', height: 70 + 34 * rows.length },
     {
       marginLeft: 150,
       marginRight: 70,
       x: {
-        label: 'seconds from the crash',
+        label: 'seconds since the crash',
         labelArrow: 'none',
         grid: true,
         domain: [0, longest * 1.04],
@@ -44,10 +44,10 @@ export function detectionDrawing(arms: readonly Arm[]): Drawing | undefined {
     },
   )
   return {
-    title: 'When a crash is known',
+    title: 'Crash detection time',
     caption:
-      'A tick for each survivor and each node that crashed or was drained; the dot is where half ' +
-      'of them know, the figure the last.',
+      'Each tick is one survivor detecting one crashed or drained node. The dot is the ' +
+      'median; the number is the maximum.',
     svg,
     data: rows.flatMap(({ name, took }) => took.map((seconds) => ({ protocol: name, seconds }))),
   }

@@ -14,9 +14,9 @@ const FILMS_MAX = 20
 
 const WORDS: Readonly<Record<SpreadNews, string>> = {
   fall: 'the crash of',
-  departure: 'the leave of',
+  departure: 'the departure of',
   arrival: 'the join of',
-  fact: 'the fact of',
+  fact: 'the metadata update of',
 }
 
 /** A piece of news in one run. */
@@ -43,9 +43,9 @@ export function filmSection({ scenario }: RehearsalPlan, arms: readonly Arm[]): 
   const options = films.map(({ name }, i) => `<option value="${i}">${name}</option>`).join('')
   const controls =
     `<div class="film" data-film='${JSON.stringify(told)}'>` +
-    `<select aria-label="The news">${options}</select>` +
+    `<select aria-label="The update">${options}</select>` +
     '<button type="button">Play</button>' +
-    '<input type="range" min="0" value="0" aria-label="Step through the film">' +
+    '<input type="range" min="0" value="0" aria-label="Step through the animation">' +
     '</div>'
   const data = films.flatMap(({ protocol, spread }) =>
     spread.who.map((node, i): Datum => {
@@ -54,8 +54,9 @@ export function filmSection({ scenario }: RehearsalPlan, arms: readonly Arm[]): 
     }),
   )
   const caption =
-    'A dot for each node, by datacenter and rack; it lights up when the node knows. Step with the keys ← and →.'
-  return drawn({ title: 'How the news travels', caption, svg: dotsOf(nodes), data }, controls)
+    'One dot per node, grouped by datacenter and rack. It lights up when the node receives ' +
+    'the update. Step with the ← and → keys.'
+  return drawn({ title: 'Propagation, node by node', caption, svg: dotsOf(nodes), data }, controls)
 }
 
 /** The first news of each kind, of every protocol. */
@@ -93,7 +94,7 @@ function dotsOf(nodes: RehearsalPlan['scenario']['nodes']): string {
   const clock = element('text', { x: left + 4, y: 18, fill: ink.text, 'font-size': 14 }, [' '])
   const frame = { viewBox: `0 0 ${WIDTH} ${height}`, width: WIDTH, height, role: 'img' }
   const look = {
-    'aria-label': 'The nodes that know',
+    'aria-label': 'Nodes that have received the update',
     'font-family': 'Inter, system-ui, sans-serif',
   }
   return element('svg', { xmlns: 'http://www.w3.org/2000/svg', ...frame, ...look }, [

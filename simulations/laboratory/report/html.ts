@@ -64,7 +64,7 @@ export function factsList(facts: readonly (readonly [string, string])[], command
   const rows = facts.map(
     ([name, value]) => `<div><dt>${escape(name)}</dt><dd>${escape(value)}</dd></div>`,
   )
-  const again = `<p class="soft">The same again: <code>${escape(command)}</code></p>`
+  const again = `<p class="soft">Reproduce with: <code>${escape(command)}</code></p>`
   return `<dl class="facts">${rows.join('')}</dl>${again}`
 }
 

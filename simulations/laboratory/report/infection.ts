@@ -32,18 +32,18 @@ export function infectionDrawing(
   })
   if (measured.length === 0) return undefined
   const svg = draw(
-    { label: 'Share of the nodes that know, by time since the news', height: 320 },
+    { label: 'Fraction of nodes reached, by time since the update', height: 320 },
     {
       marginRight: 90,
       x: {
         type: 'log',
-        label: 'ms since the news (logarithmic)',
+        label: 'ms since the update (log scale)',
         labelArrow: 'none',
         ticks: [0.2, 1, 10, 100, 1000, 10_000],
         tickFormat: (value: number) => String(value),
       },
       y: {
-        label: '% of the nodes that know',
+        label: '% of nodes reached',
         labelArrow: 'none',
         percent: true,
         grid: true,
@@ -53,11 +53,11 @@ export function infectionDrawing(
     },
   )
   return {
-    title: 'How news spreads',
+    title: 'Propagation of updates',
     caption:
-      'Full: measured, over all news of its kind. Dashed: the epidemic in theory, where each who ' +
-      'learns tells others at once and again in each round. Dotted: the logistic curve of rounds ' +
-      'alone.',
+      'Solid: measured, over all updates of that kind. Dashed: the epidemic model, in which ' +
+      'a node forwards an update at once and again in every round. Dotted: the logistic ' +
+      'curve for rounds alone.',
     svg,
     data: measured.map(({ news, after, share }) => ({ news, ms: after, share })),
   }

@@ -38,7 +38,7 @@ export function reportPage(
 }
 
 function verdict({ passed, violations, measures }: SimulateJson): string {
-  if (measures['complete'] !== true) return 'stopped before its end'
+  if (measures['complete'] !== true) return 'interrupted'
   return passed ? 'passed' : `failed, ${violations.length} violations`
 }
 
@@ -56,7 +56,7 @@ function circumstances(
     ...plan.options,
     ['seed', String(plan.seed)],
     ['profile', plan.profile],
-    ['virtual time', `${seconds} s`],
+    ['simulated time', `${seconds} s`],
     ['trace hash', traceHash],
   ]
   return section('This run', factsList(facts, plan.command))
@@ -93,7 +93,7 @@ function comparison(arms: readonly Arm[]): string {
     return rowOf(`${escape(name)}<small>${escape(says)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
-  return section('The same under other protocols', `<div class="wide">${table}</div>`)
+  return section('Comparison with other protocols', `<div class="wide">${table}</div>`)
 }
 
 function settingsSection({ scenario }: RehearsalPlan): string {
@@ -102,7 +102,7 @@ function settingsSection({ scenario }: RehearsalPlan): string {
   const others = Object.entries(changed).map(
     ([key, value]) => `${declarations[key]?.name ?? key} ${String(value)}`,
   )
-  const said = others.length === 0 ? 'all others as shipped' : others.join(', ')
+  const said = others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
   const { steps } = scenario
   const words = `Profile ${profile}; ${escape(said)}. Steps: ${steps.length}.`
   return section('Settings', `<p>${words} All are described in docs/settings.md.</p>`)

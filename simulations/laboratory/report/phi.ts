@@ -29,7 +29,7 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
         Plot.ruleY([phiThreshold], { stroke: ink.ablated, strokeDasharray: '5 4' }),
         Plot.text([{ y: phiThreshold }], {
           y: 'y',
-          text: () => `accused from ${phiThreshold} on`,
+          text: () => `suspected above ${phiThreshold}`,
           frameAnchor: 'right',
           textAnchor: 'end',
           lineAnchor: 'bottom',
@@ -43,8 +43,9 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
   return {
     title: `phi of ${edge.of} as ${edge.by} sees it`,
     caption:
-      'One steady edge. phi 1 means that such a silence has one chance in ten, 2 one in a ' +
-      'hundred; an answer brings it back to 0. There is no line while there is no edge.',
+      'One monitored peer. At phi 1, a live peer is silent this long one time in ten; at phi ' +
+      '2, one time in a hundred. A response resets phi to 0. Gaps show when the peer was not ' +
+      'monitored.',
     svg,
     data: recorded.phi.map(({ at, value }) => ({ seconds: at / 1000, phi: value })),
   }

@@ -48,7 +48,7 @@ const ROWS_MAX = 60
 const UNITS: Readonly<Record<Unit, string>> = {
   ms: 'seconds',
   'bytes/s': 'bytes/s',
-  count: 'count in a run',
+  count: 'count per run',
 }
 
 function scaled(spread: Distribution, unit: Unit): Distribution {
@@ -140,7 +140,9 @@ function key(points: readonly Point[], others: string): Plot.Markish {
   const [fewest, most] = [Math.min(...runs), Math.max(...runs)]
   const count = fewest === most ? `${most}` : `${fewest} to ${most}`
   const text =
-    most === 1 ? 'One run each.' : `Mean of ${count} runs with its 95 % interval; ${others}.`
+    most === 1
+      ? 'One run each.'
+      : `Mean of ${count} runs with its 95 % confidence interval; ${others}.`
   return keyOf(text)
 }
 
@@ -178,13 +180,14 @@ function distribution(drawn: Drawn): Drawing {
         }),
         Plot.dot(points, { ...common, x: 'median', r: 6.5, strokeWidth: 1 }),
         Plot.dot(points, { y: 'label', x: 'mean', fill: look.colour, r: 3.5 }),
-        key(points, 'ring: median; strong tick: p95'),
+        key(points, 'ring: median; bold tick: p95'),
       ],
     },
   )
   const caption =
-    'A pale tick for each run (of more than a hundred, for each hundredth of them). The dot is the mean, its bar the ' +
-    '95 % interval; the ring is the median, the strong tick the 95th percentile.'
+    'One pale tick per run (per percentile, above 100 runs). The dot is the mean and its ' +
+    'bar the 95 % confidence interval; the ring is the median and the bold tick the 95th ' +
+    'percentile.'
   return { title: `${title}: every run`, caption, svg, data: dataOf(unit, points) }
 }
 
@@ -252,7 +255,7 @@ function growth(drawn: Drawn, axis: string, axisUnit: string): Drawing {
         ]),
         key(
           points,
-          `shaded: median to p95${protocols.length > 1 ? '. Protocols are set apart sideways' : ''}`,
+          `shaded: median to p95${protocols.length > 1 ? '. Protocols are offset horizontally' : ''}`,
         ),
       ],
     },
@@ -260,7 +263,8 @@ function growth(drawn: Drawn, axis: string, axisUnit: string): Drawing {
   return {
     title,
     caption:
-      'The line is the mean, its bars the 95 % interval. The shade reaches from the median to the 95th percentile.',
+      'The line is the mean and its bars the 95 % confidence interval. The shaded area spans ' +
+      'the median to the 95th percentile.',
     svg,
     data: dataOf(unit, points),
   }

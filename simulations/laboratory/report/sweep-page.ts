@@ -34,7 +34,7 @@ export function sweepPage(
     section('This sweep', factsList(facts, command)),
     failed.length === 0 ? '' : section('Failed runs', `<ul>${failed.join('')}</ul>`),
     ...sweepDrawings(plan, groups).map((each) => drawn(each)),
-    section('All figures', groups.map(figuresOf).join('')),
+    section('All measurements', groups.map(figuresOf).join('')),
   ])
 }
 

@@ -14,14 +14,14 @@ export function tablesDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawin
   const counts = [...points, ...others].flatMap(({ value }) => (value > 0 ? [value] : []))
   const ticks = roundTicks([1, 2, ...counts])
   const svg = draw(
-    { label: 'Different member tables among the running nodes, over the run' },
+    { label: 'Distinct member tables among the running nodes, over time' },
     {
       marginTop: 28,
       x: secondsAxis(plan.scenario),
       y: {
         type: 'log',
         domain: [1, Math.max(2, ...counts)],
-        label: 'different tables',
+        label: 'distinct tables',
         labelArrow: 'none',
         grid: true,
         ticks,
@@ -42,10 +42,10 @@ export function tablesDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawin
   )
   const swims = others.length > 0 ? ' Grey: plain SWIM.' : ''
   return {
-    title: 'Different tables',
+    title: 'Distinct member tables',
     caption:
-      'How many different member tables the running nodes hold, four times a second; at 1 all ' +
-      `agree.${swims}`,
+      'The number of distinct member tables among the running nodes, sampled four times a ' +
+      `second. At 1, the cluster has converged.${swims}`,
     svg,
     data: [
       ...points.map(({ at, value }) => ({ protocol: 'murmur', seconds: at, tables: value })),

@@ -16,7 +16,7 @@ interface Band {
 export function troubleMarks(scenario: Scenario): Plot.Markish[] {
   const bands = scenario.steps
     .map(({ at, fault }): Band => {
-      const what = fault.kind === 'blink' ? 'stop and go' : fault.kind
+      const what = fault.kind === 'blink' ? 'repeated pauses' : fault.kind
       return { from: at / 1000, to: (at + spanOf(fault)) / 1000, what }
     })
     .slice(0, BANDS_MAX)
@@ -51,7 +51,7 @@ function labelled(bands: readonly Band[]): Band[] {
 /** From the start to the end of the run, so that all plots can be compared. */
 export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
   const end = endOfTrouble(scenario) + scenario.calm
-  return { label: 'seconds of the run', labelArrow: 'none', domain: [0, end / 1000] }
+  return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
 }
 
 /** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. */

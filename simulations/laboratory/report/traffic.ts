@@ -13,7 +13,7 @@ export function trafficDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawi
   const others = pointsOf(swim)
   const ticks = roundTicks([...points, ...others].flatMap(({ mean, most }) => [mean, most]))
   const svg = draw(
-    { label: 'Bytes a second that a node sends, over the run' },
+    { label: 'Bytes per second sent by a node, over time' },
     {
       marginTop: 28,
       marginLeft: 64,
@@ -42,10 +42,10 @@ export function trafficDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawi
   )
   const swims = others.length > 0 ? ' Grey: the mean of plain SWIM.' : ''
   return {
-    title: 'Bytes a node sends',
+    title: 'Traffic per node',
     caption:
-      'Windows of one second, headers included. Thick: the mean over all nodes; thin: the node ' +
-      `that sent most.${swims}`,
+      'Bytes sent per second, headers included. Thick: the mean over all nodes. Thin: the ' +
+      `busiest node.${swims}`,
     svg,
     data: [
       ...points.map(({ at, mean, most }) => ({ protocol: 'murmur', seconds: at, mean, most })),

@@ -31,13 +31,15 @@ export function swarmText(
   const hours = found.nodeHours.toFixed(1)
   const lines = [
     `${colours.bold('swarm')}: ${found.runs} runs, seeds ${options.seed} to ${last}`,
-    colours.dim(`${hours} node hours; agreed at most ${seconds(found.slowestAgreement)} s after`),
+    colours.dim(
+      `${hours} simulated node-hours; slowest convergence ${seconds(found.slowestAgreement)} s`,
+    ),
     '',
     ...countLines(found.counts),
     '',
     ...excuseLines(found.excused),
     ...failures.slice(0, TOLD_MAX).flatMap((failure) => failureLines(failure, colours)),
-    ...(idle.length === 0 ? [] : [`${colours.yellow('never happened')}: ${idle.join(', ')}`]),
+    ...(idle.length === 0 ? [] : [`${colours.yellow('not covered')}: ${idle.join(', ')}`]),
     verdict(failures.length, found.runs === options.runs && idle.length === 0, colours),
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
@@ -73,7 +75,9 @@ function failureLines({ seed, nodes, violation, repeat, file }: FailedSeed, c: C
 
 function verdict(failed: number, whole: boolean, c: Colours): string {
   if (failed > 0) return `${c.red('FAILED')} in ${failed} run${failed === 1 ? '' : 's'}`
-  return whole ? c.green('PASSED') : `${c.yellow('NOT PROVED')}: no failure in what was run`
+  return whole
+    ? c.green('PASSED')
+    : `${c.yellow('NOT PROVED')}: no run failed, but the runs were cut short or missed some cases`
 }
 
 function seconds(millis: number): string {

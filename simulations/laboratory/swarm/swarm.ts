@@ -43,7 +43,7 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
     const text = swarmText(options, found, failures, idle, coloursFor(context))
     context.out.write(await messagesOf(pool, found, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
-    if (!complete) throw new CommandFailure('stopped before the end.')
+    if (!complete) throw new CommandFailure('interrupted.')
     if (!passed) throw new CommandFailure('the swarm failed.')
   } finally {
     await pool.close()

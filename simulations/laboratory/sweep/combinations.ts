@@ -44,7 +44,7 @@ export function combinationsOf(
   const several = [...axes, ...settings].filter(({ values }) => values.length > 1)
   const count = several.reduce((product, { values }) => product * values.length, 1)
   if (count > COMBINATIONS_MAX)
-    throw wrongUse(`these are ${count} combinations of values: give at most ${COMBINATIONS_MAX}.`)
+    throw wrongUse(`${count} combinations of values exceed the limit of ${COMBINATIONS_MAX}.`)
   const fixed = set.filter((_, i) => settings[i]?.values.length === 1)
   let combinations: readonly Combination[] = [{ given, set: fixed, varied: {} }]
   for (const axis of several)

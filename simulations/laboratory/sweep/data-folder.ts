@@ -52,7 +52,7 @@ export class DataFolder {
     })
     if (before !== undefined && before.trim() !== command)
       throw new CommandFailure(
-        `${path} has the data of another sweep, ${before.trim()}: give another folder.`,
+        `${path} holds the results of another sweep (${before.trim()}). Use another folder.`,
       )
     const folder = new DataFolder(path)
     if (before === undefined) {

@@ -83,8 +83,8 @@ export async function runSweep(
         )
   if (folder?.isOutdated === true)
     context.err.write(
-      `${options.data} has runs from before the protocol, the scenario or murmur changed, and they are taken as they ` +
-        'are: give another folder to measure anew.\n',
+      `${options.data} holds runs from another version of the protocol, the scenario or ` +
+        'murmur. They are reused; use another folder to measure again.\n',
     )
   const add = async (row: RunRow, series: readonly SeriesLine[]): Promise<void> => {
     count(row)
@@ -106,8 +106,9 @@ export async function runSweep(
   const outcome = { groups: tallies.map(({ group }) => group), runs, planned, failures }
   await folder?.summarize(outcome.groups)
   await writeOutcome(first, sweep, outcome, options, context)
-  if (runs < planned) throw new CommandFailure('stopped before the end.')
-  if (failures.length > 0) throw new CommandFailure('some runs failed: see their commands.')
+  if (runs < planned) throw new CommandFailure('interrupted.')
+  if (failures.length > 0)
+    throw new CommandFailure('some runs failed: see the commands that reproduce them.')
 }
 
 async function writeOutcome(

@@ -27,30 +27,42 @@ const count = { kind: 'number', min: 1, max: 64 } as const
 const time = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
 
 const declared = {
-  K: { ...count, unit: 'rings', default: 10, why: 'Observers of each process.' },
-  H: { ...count, unit: 'alerts', default: 9, why: 'High watermark: a subject is in the cut.' },
-  L: { ...count, unit: 'alerts', default: 3, why: 'Low watermark: the cut waits for a subject.' },
+  K: { ...count, unit: 'rings', default: 10, why: 'Number of observers of each process.' },
+  H: {
+    ...count,
+    unit: 'alerts',
+    default: 9,
+    why: 'High watermark: with this many alerts, a subject is in the cut.',
+  },
+  L: {
+    ...count,
+    unit: 'alerts',
+    default: 3,
+    why: 'Low watermark: with this many alerts, the cut waits for the subject.',
+  },
   failures: {
     ...count,
     unit: 'probes',
     default: 4,
     max: 10,
-    why: 'An edge is faulty when so many of its last ten probes have failed.',
+    why: 'An edge is faulty if this many of its last ten probes failed.',
   },
   failureDetectorIntervalInMs: {
     ...time,
     default: 1000,
-    why: 'Between two probes of an edge; each has so long for its answer.',
+    why: 'Interval between probes of an edge, and the timeout of each.',
   },
   batchingWindowInMs: {
     ...time,
     default: 100,
-    why: 'Alerts are sent when no further one has come for so long.',
+    why: 'Alerts are batched until no new one has come for this long.',
   },
   reinforcementTimeout: {
     ...time,
     default: 10_000,
-    why: 'All observers echo the alerts of a subject that is unstable for so long; the paper names no value.',
+    why:
+      'All observers echo the alerts for a subject that is unstable this long; the paper ' +
+      'gives no value.',
   },
 } as const satisfies Declarations
 
@@ -58,10 +70,12 @@ type Settings = Values<typeof declared>
 
 export const rapid = builtIn({
   name: 'rapid',
-  says: 'alerts of K observers, a cut, and consensus on each view (Suresh et al., 2018)',
+  says: 'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
   settings: declared,
   conflicts: ({ K, H, L }): Problem[] =>
-    L <= H && H <= K ? [] : [{ setting: 'H', says: `give L <= H <= K, not ${L}, ${H} and ${K}` }],
+    L <= H && H <= K
+      ? []
+      : [{ setting: 'H', says: `expected L <= H <= K, got ${L}, ${H} and ${K}` }],
   start: (node, settings) => new Rapid(node, settings),
 })
 

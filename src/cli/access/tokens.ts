@@ -34,19 +34,21 @@ export async function addToken(wanted: NewToken, context: CommandContext): Promi
   try {
     await alone(file, () => addLine(file, line, MODE))
   } catch (error) {
-    throw new CommandFailure(`The tokens file ${file} cannot be written: ${sentenceOf(error)}`)
+    throw new CommandFailure(`Cannot write the tokens file ${file}: ${sentenceOf(error)}`)
   }
   if (wanted.save) await keep(token, context)
   const json = JSON.stringify({ file, name, roles: role.split(','), token })
   if (wanted.json) context.out.write(`${json}\n`)
   else if (!wanted.save) context.out.write(`${token}\n`)
   context.err.write(
-    `${name} has the role ${role} in ${file}: give that file to all agents with --tokens-file.\n`,
+    `Added ${name} with the role ${role} to ${file}. Pass this file to all agents with ` +
+      '--tokens-file.\n',
   )
   const [junk] = readGrants(await readText(file, Infinity).catch(() => '')).problems
   if (junk !== undefined)
     context.err.write(
-      `But in ${file} ${junk}. If it is no tokens file, delete its last line: a keyring or settings cannot be read with it.\n`,
+      `Warning: in ${file}, ${junk}. If this is a keyring or a settings file, delete the ` +
+        'line just added, which makes it unreadable.\n',
     )
 }
 
@@ -56,7 +58,7 @@ async function keep(token: string, context: CommandContext): Promise<void> {
     await mkdir(dirname(path), { recursive: true, mode: PRIVATE_DIRECTORY })
     await alone(path, () => replaceFile(path, `${token}\n`))
   } catch (error) {
-    throw new CommandFailure(`The token cannot be kept in ${path}: ${errorText(error)}.`)
+    throw new CommandFailure(`Cannot save the token in ${path}: ${errorText(error)}.`)
   }
 }
 
@@ -67,7 +69,7 @@ export async function listTokens(
   context: CommandContext,
 ): Promise<void> {
   const text = await readText(file, Infinity).catch((error: unknown) => {
-    throw new CommandFailure(`The tokens file ${file} cannot be read: ${sentenceOf(error)}`)
+    throw new CommandFailure(`Cannot read the tokens file ${file}: ${sentenceOf(error)}`)
   })
   const { grants, problems } = readGrants(text)
   const rows = grants.map(({ name, roles, digest }) => {

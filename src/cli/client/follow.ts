@@ -17,7 +17,8 @@ export interface FollowedAgent extends Pick<
 }
 
 /** Said in place of an event where the agent tells that some are missing. */
-export const MISSED = 'murmur: Some events were missed: the agent no longer has them.\n'
+export const MISSED =
+  'murmur: Some events were missed: the agent no longer has them in its buffer.\n'
 /** Between two attempts to connect. */
 const PAUSE_MS = 1000
 
@@ -29,7 +30,7 @@ export async function* followUntilStopped(
   const stop = new AbortController()
   const forget = context.onStop(() => stop.abort())
   const lost = ({ message }: Error): void =>
-    context.err.write(`murmur: ${message} Trying again until Ctrl-C.\n`)
+    context.err.write(`murmur: ${message} Retrying; press Ctrl-C to stop.\n`)
   try {
     yield* follow({ ...what, stop: stop.signal, lost })
   } finally {

@@ -10,12 +10,14 @@ import { CommandFailure } from '../failure.js'
 import { trimmedLines } from '../layout/table.js'
 import { addLine, sentenceOf } from '../text.js'
 
-const HEAD = `# Keys of murmur agents, the same file for all of a cluster. The first key encrypts, all
-# keys decrypt. Whoever can read this file can be a full member of the cluster.
+const HEAD = `# murmur keyring: use the same file for all agents of a cluster. The first key encrypts, and all
+# keys decrypt. Anyone who can read this file can join the cluster as a full member.
 `
 
-const MADE = `Give the same file to all agents of the cluster: murmur agent --keyring FILE`
-const ADDED = `Give it to all agents; once murmur key status says that all have it, move it before the other keys`
+const MADE = 'Copy the file to every host and start each agent with --keyring FILE'
+const ADDED =
+  'Copy the file to every host. Once murmur key status shows the key on all agents, move ' +
+  'it above the other keys'
 
 /** Makes a keyring with one key, or adds a key that opens but does not seal yet. @returns what to print */
 export function addKey(file: string, json: boolean): Promise<string> {
@@ -34,12 +36,12 @@ async function addKeyTo(file: string, json: boolean): Promise<string> {
     const text = held === undefined ? `${HEAD}${keyLine(key)}` : keyLine(key)
     await addLine(file, text, PRIVATE_FILE)
   } catch (error) {
-    throw new CommandFailure(`The keyring ${file} cannot be written: ${sentenceOf(error)}`)
+    throw new CommandFailure(`Cannot write the keyring ${file}: ${sentenceOf(error)}`)
   }
   const { id, mark } = key
   const seals = held === undefined
   if (json) return JSON.stringify({ file, id, mark, seals })
-  return `${file} has the key ${id} (${mark}). ${seals ? MADE : ADDED}.`
+  return `Added key ${id} (${mark}) to ${file}. ${seals ? MADE : ADDED}.`
 }
 
 /** The path of the keyring in a directory; one with a single key is made where there is none. */
@@ -48,7 +50,7 @@ export async function keyringIn(dir: string): Promise<string> {
   try {
     mkdirSync(dir, { recursive: true })
   } catch (error) {
-    throw new CommandFailure(`The keyring ${file} cannot be written: ${sentenceOf(error)}`)
+    throw new CommandFailure(`Cannot write the keyring ${file}: ${sentenceOf(error)}`)
   }
   await alone(file, async () => {
     if (!existsSync(file)) await addKeyTo(file, false)
@@ -67,7 +69,7 @@ export async function checkKeyring(file: string, json: boolean): Promise<string>
     seals ? 'encrypts, decrypts' : 'decrypts',
   ])
   const says = mode === undefined ? [] : [`encryption ${mode}`]
-  return [...trimmedLines([['Key', 'Mark', ''], ...rows]), ...says].join('\n')
+  return [...trimmedLines([['Key', 'Fingerprint', ''], ...rows]), ...says].join('\n')
 }
 
 /** A new key with an id that none of the others has. */
@@ -76,8 +78,8 @@ function keyBeside(taken: readonly number[], file: string): ReturnType<typeof ne
     return newKey(taken)
   } catch (error) {
     throw new CommandFailure(
-      `${file} takes no further key: ${errorText(error)}. Delete the keys with which no agent ` +
-        'encrypts.',
+      `Cannot add a key to ${file}: ${errorText(error)}. Delete the keys that no agent ` +
+        'encrypts with.',
     )
   }
 }

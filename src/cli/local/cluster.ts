@@ -3,12 +3,13 @@
  * stopped. Nothing here prints.
  */
 import { existsSync } from 'node:fs'
+import { command, msg } from '../../base/message.js'
 import { hasLeft } from '../../agent/disk/witness.js'
 import { nearest } from '../../base/nearest.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { pause } from '../../client/when-aborted.js'
 import { isRunning, ownCall, placesOf, signalAgent, startAgent } from './process.js'
-import { dirFlag } from './own-name.js'
+import { dirArguments, dirFlag } from './own-name.js'
 import { highestBase, DEFAULT_BASE_PORT, freeBase, loopback, portsOf, takenPorts } from './ports.js'
 import type { TakenPort } from './ports.js'
 import { forget, newState, readState, remember, writeState } from './state.js'
@@ -57,7 +58,13 @@ export function apiOf(dir: string, cwd = process.cwd(), env = process.env): stri
   return isFound ? undefined : runningAgents(dir)[0]?.api
 }
 
-/** The same as the end of a command. */
+/** `apiOf` as arguments of a command. */
+export function apiArguments(dir: string): readonly string[] {
+  const api = apiOf(dir)
+  return api === undefined ? [] : ['--api', api]
+}
+
+/** `apiOf` as the end of a command line. */
 export function apiFlag(dir: string, cwd = process.cwd()): string {
   const api = apiOf(dir, cwd)
   return api === undefined ? '' : ` --api ${api}`
@@ -68,7 +75,8 @@ export function stateOf(dir: string): LocalState {
   const state = readState(dir)
   if (state !== undefined) return state
   throw new CommandFailure(
-    `There is no local cluster in ${dir}: \`murmur local up${dirFlag(dir)}\` makes one.`,
+    msg`There is no local cluster in ${dir}. Start one with
+      ${command('local up', ...dirArguments(dir))}.`,
   )
 }
 
@@ -80,8 +88,9 @@ export function agentOf(dir: string, name: string): LocalAgent {
   const names = agents.map((agent) => agent.name)
   const near = nearest(name, names)
   throw wrongUse(
-    `There is no agent ${name} in ${dir}${near === undefined ? '' : `, did you mean ${near}?`} ` +
-      `There are ${names.join(', ')}.`,
+    `There is no agent ${name} in ` +
+      `${dir}${near === undefined ? '.' : `, did you mean ${near}?`} The agents are ` +
+      `${names.join(', ')}.`,
   )
 }
 
@@ -101,8 +110,8 @@ export async function startCluster(wanted: LocalClusterOptions): Promise<LocalAg
   const count = wanted.count ?? (former.length > 0 ? former.length : DEFAULT_COUNT)
   if (basePort > highestBase(count)) {
     throw wrongUse(
-      `--base-port ${basePort} leaves no room for ${count} agents: ` +
-        `give at most ${highestBase(count)}.`,
+      `--base-port ${basePort} is too high for ${count} agents; the maximum is ` +
+        `${highestBase(count)}.`,
     )
   }
   await refuseTaken(basePort, count)
@@ -145,11 +154,12 @@ export async function addAgent(dir: string, flags: readonly string[] = []): Prom
   const highest = highestBase(agents.length + 1)
   if (basePort > highest)
     throw new CommandFailure(
-      `There are no ports for a further agent: start the cluster with a --base-port of at most ${highest}.`,
+      'No ports are left for another agent. Restart the cluster with a --base-port of at ' +
+        `most ${highest}.`,
     )
   const [taken] = await takenPorts(basePort, [agents.length])
   if (taken !== undefined) {
-    throw new CommandFailure(`${takenText(taken)}: free it and try again.`)
+    throw new CommandFailure(`${takenText(taken)}. Free it and try again.`)
   }
   // Other commands may have started or added agents meanwhile.
   const state = stateOf(dir)
@@ -182,13 +192,14 @@ function refuseRunning(dir: string): void {
   const names = runningAgents(dir).map((agent) => agent.name)
   if (names.length === 0) return
   throw new CommandFailure(
-    `A local cluster already runs in ${dir} (${names.join(', ')}): ` +
-      `ask it with \`murmur status${apiFlag(dir)}\`, or end it with \`murmur local down${dirFlag(dir)}\`.`,
+    msg`A local cluster is already running in ${dir} (${names.join(', ')}). Inspect it
+      with ${command('status', ...apiArguments(dir))}, or stop it with
+      ${command('local down', ...dirArguments(dir))}.`,
   )
 }
 
 function takenText({ name, port, use }: TakenPort): string {
-  return `Port ${port}, which ${name} needs for its ${use}, is taken by something else`
+  return `Port ${port}, which ${name} needs for ${use === 'API' ? 'its API' : use}, is already in use`
 }
 
 async function refuseTaken(basePort: number, count: number): Promise<void> {
@@ -200,7 +211,7 @@ async function refuseTaken(basePort: number, count: number): Promise<void> {
   if (first === undefined) return
   const more = taken.length > 1 ? ` (and ${taken.length - 1} more)` : ''
   const base = await freeBase(basePort, count)
-  const advice = base === undefined ? 'give another --base-port' : `give --base-port ${base}`
+  const advice = base === undefined ? 'choose another --base-port' : `try --base-port ${base}`
   throw new CommandFailure(`${takenText(first)}${more}: ${advice}.`)
 }
 
@@ -246,7 +257,8 @@ async function untilEnded(
 export async function killAgent(dir: string, agent: LocalAgent): Promise<void> {
   if (!signalAgent(agent, dir, 'SIGKILL')) {
     throw new CommandFailure(
-      `${agent.name} is not running: \`murmur local restart ${agent.name}${dirFlag(dir)}\` starts it.`,
+      msg`${agent.name} is not running. Start it with
+      ${command('local restart', agent.name, ...dirArguments(dir))}.`,
     )
   }
   await untilEnded(dir, [agent], new AbortController().signal, GRACE_MS)

@@ -9,10 +9,17 @@ export function ownName(path = process.argv[1], cwd = process.cwd()): string {
   return `node ${shellWord(near(path, cwd))}`
 }
 
-/** What `murmur local` needs behind a command to find this local cluster: nothing in the usual folder. */
+/** The arguments with which `murmur local` finds this cluster; none for the default directory. */
+export function dirArguments(dir: string, cwd = process.cwd()): readonly string[] {
+  const path = near(dir, cwd)
+  return path === LOCAL_DIR ? [] : ['--dir', path]
+}
+
+/** `dirArguments` as the end of a command line. */
 export function dirFlag(dir: string, cwd = process.cwd()): string {
-  const place = near(dir, cwd)
-  return place === LOCAL_DIR ? '' : ` --dir ${shellWord(place)}`
+  return dirArguments(dir, cwd)
+    .map((word) => ` ${shellWord(word)}`)
+    .join('')
 }
 
 /** A path relative to the working directory, if it is below that. */

@@ -1,4 +1,5 @@
 /** `murmur local add`: waits until the new agent owns a part of the ring, and prints the records until then. */
+import { command, msg } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { apiUrl, ask } from '../client/api.js'
@@ -9,8 +10,8 @@ import { typedHere } from '../client/typed-here.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
 import { waitsOf } from '../layout/names.js'
-import { apiFlag, apiOf, runningAgents } from './cluster.js'
-import { dirFlag } from './own-name.js'
+import { apiArguments, apiOf, runningAgents } from './cluster.js'
+import { dirArguments } from './own-name.js'
 import { isRunning, lastWords } from './process.js'
 import { statePath, type LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
@@ -64,7 +65,10 @@ export async function untilOwner(
   } finally {
     over.abort()
   }
-  say(`Not waiting any longer; ${agent.name} goes on: \`murmur moves${apiFlag(dir)}\`.`)
+  say(
+    msg`Stopped waiting; ${agent.name} is still joining. See
+    ${command('moves', ...apiArguments(dir))}.`.text,
+  )
 }
 
 /** The epoch of a local cluster, 0 where it has no ring or none of its agents runs. */
@@ -99,11 +103,12 @@ function ownedLine({ epoch, nodes }: ClusterStatus, name: string): string | unde
 /** The reason may advise other flags, which no command of a local cluster gives to an agent that is there. */
 function notJoined(dir: string, { name }: LocalAgent, why: string): CommandFailure {
   return new CommandFailure(
-    `${name} is refused: ${typedHere(why, apiOf(dir))} Its flags are in ${statePath(dir)}: ` +
-      `after a change there, \`murmur local restart ${name}${dirFlag(dir)}\` starts it with them.`,
+    msg`${name} was not allowed to join: ${typedHere(why, apiOf(dir))} To change its
+      flags, edit ${statePath(dir)} and run
+      ${command('local restart', name, ...dirArguments(dir))}.`,
   )
 }
 
 function ended(dir: string, { name }: LocalAgent): CommandFailure {
-  return new CommandFailure(`${name} ended by itself, saying: ${lastWords(dir, name)}`)
+  return new CommandFailure(`${name} exited unexpectedly: ${lastWords(dir, name)}`)
 }

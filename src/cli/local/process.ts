@@ -114,7 +114,7 @@ function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number]
     return logs
   } catch (thrown) {
     const why = errorText(thrown)
-    throw new CommandFailure(`${join(out, '..')} cannot be written (${why}): check its rights.`)
+    throw new CommandFailure(`Cannot write to ${join(out, '..')} (${why}). Check its permissions.`)
   }
 }
 
@@ -176,7 +176,8 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
   } catch (thrown) {
     if (errorCodes(thrown).includes('ESRCH')) return false
     throw new CommandFailure(
-      `${agent.name} cannot be signalled (${errorText(thrown)}): do this as the user who started it.`,
+      `Cannot send a signal to ${agent.name} (${errorText(thrown)}). Run this as the user ` +
+        'who started it.',
     )
   }
 }

@@ -43,15 +43,13 @@ export function readState(dir: string): LocalState | undefined {
   } catch (thrown) {
     if (errorCodes(thrown).includes('ENOENT') || errorCodes(thrown).includes('ENOTDIR'))
       return undefined
-    throw new CommandFailure(
-      `${path} cannot be read (${errorText(thrown)}): check its permissions.`,
-    )
+    throw new CommandFailure(`Cannot read ${path} (${errorText(thrown)}). Check its permissions.`)
   }
   const state = v.safeParse(stateSchema, parsedJson(text))
   if (state.success) return state.output
   throw new CommandFailure(
-    `${path} is no state of a local cluster of this version: ` +
-      `move ${dir} away, or give another --dir.`,
+    `${path} is not a valid state file for this version. Move ${dir} away, or use another ` +
+      '--dir.',
   )
 }
 
@@ -66,7 +64,7 @@ export function writeState(dir: string, state: LocalState): void {
   } catch (thrown) {
     if (existsSync(draft)) rmSync(draft)
     throw new CommandFailure(
-      `${path} cannot be written (${errorText(thrown)}): give another --dir, or make room there.`,
+      `Cannot write ${path} (${errorText(thrown)}). Free some disk space, or use another --dir.`,
     )
   }
 }

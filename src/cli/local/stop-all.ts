@@ -6,7 +6,10 @@ import { runningAgents, stopAgents } from './cluster.js'
 export async function stopAll(dir: string, shownDir: string, hurry: AbortSignal): Promise<string> {
   const { drained, killed } = await alone(dir, () => stopAgents(dir, runningAgents(dir), hurry))
   const all = drained.length + killed.length
-  if (all === 0) return `No agent of ${shownDir} is running.`
+  if (all === 0) return `No agent is running in ${shownDir}.`
   const forced = killed.length === 0 ? '' : `; ${nameList(killed)} had to be killed`
-  return `Stopped ${all} ${all === 1 ? 'agent' : 'agents'}${forced}. Data and logs stay in ${shownDir}.`
+  return (
+    `Stopped ${all} ${all === 1 ? 'agent' : 'agents'}${forced}. Data and logs remain in ` +
+    `${shownDir}.`
+  )
 }

@@ -3,6 +3,7 @@
  * this directory, else the one at the usual address.
  */
 import { join } from 'node:path'
+import { command, type Message } from '../../base/message.js'
 import { DEFAULT_API } from '../../client/address.js'
 import { apiUrl } from '../client/api.js'
 import { listed, type ListedAgent } from './cluster.js'
@@ -20,7 +21,7 @@ export function targetOf(given: string | undefined, context: CommandContext): st
   const first = firstRunning(context)
   if (first === undefined) return apiUrl(DEFAULT_API)
   if (context.err.terminal) {
-    context.err.write(`Asking ${first.name} of the local cluster in ${LOCAL_DIR} (${first.api}).\n`)
+    context.err.write(`Using ${first.name} (${first.api}) of the local cluster in ${LOCAL_DIR}.\n`)
   }
   return apiUrl(first.api)
 }
@@ -37,12 +38,12 @@ export function runningTarget(context: CommandContext): string | undefined {
 }
 
 /** The command that starts the agent of the local cluster at this URL; undefined where none is to be started there. */
-export function restartOf(url: string, { cwd }: CommandContext): string | undefined {
+export function restartOf(url: string, { cwd }: CommandContext): Message | undefined {
   const agents = listed(join(cwd, LOCAL_DIR))
   const here = agents.find(({ api, running }) => !running && apiUrl(api) === url)
   // Where none runs, `murmur local up` starts them all.
   return here && agents.some(({ running }) => running)
-    ? `murmur local restart ${here.name}`
+    ? command('local restart', here.name)
     : undefined
 }
 

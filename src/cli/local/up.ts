@@ -52,7 +52,8 @@ export class LocalUp {
     const { nodes: count, basePort, expect } = options
     if (options.detach && options.for !== undefined)
       this.context.err.write(
-        `--for does nothing with --detach: \`${ownName()} local down${this.dirFlag()}\` ends the agents.\n`,
+        `--for has no effect with --detach. Stop the agents with \`${ownName()} local ` +
+          `down${this.dirFlag()}\`.\n`,
       )
     const founds = expect === undefined ? [] : ['--expect', String(expect)]
     const keys = options.secure === true ? ['--keyring', await keyringIn(this.dir)] : []
@@ -81,10 +82,10 @@ export class LocalUp {
     const status = await untilSettled(this.dir, agents, this.stop.signal, founds, (line) =>
       this.say(line),
     )
-    if (status === undefined) this.say('Not waiting any longer; the agents go on.')
+    if (status === undefined) this.say('Stopped waiting; the agents keep running.')
     else this.say(this.statusText(status))
     this.say(
-      ['', ...this.advice(), `End it with:  ${ownName()} local down${this.dirFlag()}`].join('\n'),
+      ['', ...this.advice(), `Stop it with:  ${ownName()} local down${this.dirFlag()}`].join('\n'),
     )
   }
 
@@ -134,12 +135,12 @@ export class LocalUp {
     agents: readonly LocalAgent[],
   ): Parameters<typeof pictureLines>[0] {
     return {
-      title: `Murmuration: ${agents.length} agents on this machine, each a process of its own`,
+      title: `Murmuration: ${agents.length} agent processes on this machine`,
       waiting: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       seen,
       names: true,
       api: apiOf(this.dir, this.context.cwd),
-      foot: [...this.advice(), 'Ctrl-C here ends all agents.'],
+      foot: [...this.advice(), 'Press Ctrl-C to stop all agents.'],
     }
   }
 
@@ -197,17 +198,17 @@ export class LocalUp {
     const running = runningAgents(this.dir)
     const one = running.slice(0, 3).at(-1)?.name ?? 'n3'
     const crash = [
-      [`${name} local kill ${one}${dir}`, 'a crash: the others notice within seconds'],
-      [`${name} explain ${one}${this.apiFlag()}`, `why ${one} is seen as it is`],
-      [`${name} local restart ${one}${dir}`, 'back again, as itself'],
+      [`${name} local kill ${one}${dir}`, 'crash a node; the others detect it in seconds'],
+      [`${name} explain ${one}${this.apiFlag()}`, `show why ${one} is considered up or down`],
+      [`${name} local restart ${one}${dir}`, 'restart it with the same identity'],
     ]
     const rows = [
-      ...(running.length === 1 ? [[`${name} local add${dir}`, 'a second agent']] : crash),
-      [`${name} status --watch${this.apiFlag()}`, 'like this, wherever an agent runs'],
+      ...(running.length === 1 ? [[`${name} local add${dir}`, 'add a second agent']] : crash),
+      [`${name} status --watch${this.apiFlag()}`, 'show this live view for any cluster'],
     ]
     const lines = trimmedLines(rows).map((line) => `  ${line}`)
     const api = running[0]?.api ?? ''
-    const page = splitAddress(api) === undefined ? [] : [`Or in a browser: http://${api}/`]
+    const page = splitAddress(api) === undefined ? [] : [`Dashboard: http://${api}/`]
     return ['Try in another terminal:', ...lines, ...page]
   }
 
@@ -234,8 +235,8 @@ export function droppedText(former: readonly string[], given: readonly string[])
     .map((name) => (name === '--keyring' ? '--secure or --keyring' : name))
   return dropped.length === 0
     ? ''
-    : `Flags are not kept from the last start, which had ${dropped.join(', ')}. ` +
-        'Those of agents stand behind two dashes: `local up -- FLAGS`.\n'
+    : `Agent flags from the previous start (${dropped.join(', ')}) are not reused. Pass ` +
+        'agent flags after two dashes: `local up -- FLAGS`.\n'
 }
 
 function startingText({ length }: readonly LocalAgent[]): string {

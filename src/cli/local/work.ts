@@ -53,7 +53,7 @@ export class LocalWork {
     const killed = `Killed ${name} (process ${String(pid)})`
     if (runningAgents(this.dir).length === 0) return `${killed}; no agent is left.`
     const explain = `${ownName()} explain ${name}${apiFlag(this.dir, this.context.cwd)}`
-    return `${killed}; the others notice within seconds: \`${explain}\`.`
+    return `${killed}. The other nodes detect this within seconds; see \`${explain}\`.`
   }
 
   async restart(names: readonly string[]): Promise<void> {
@@ -116,7 +116,7 @@ export class LocalWork {
     const status = await stoppable(this.context, (stop) =>
       untilWhole(this.dir, [...running, ...others], stop),
     )
-    const all = running.length === 1 ? '' : `, and all ${running.length} see it`
+    const all = running.length === 1 ? '' : `, and all ${running.length} agents see it`
     for (const { name, bind, api, pid } of started) {
       const seen = status === undefined ? 'was started' : `${what}${all}`
       this.say(`${name} ${seen} (process ${String(pid)}, gossip ${bind}, API ${api}).`)

@@ -98,9 +98,9 @@ function exitOf(child: ChildProcess, command: readonly string[]): Promise<number
 
 function unstarted([program = '']: readonly string[], error: unknown): CommandFailure {
   const [code] = errorCodes(error)
-  if (code === 'ENOENT') return new CommandFailure(`There is no command ${program}.`, NOT_FOUND)
+  if (code === 'ENOENT') return new CommandFailure(`Command not found: ${program}.`, NOT_FOUND)
   const status = code === 'EACCES' ? NOT_EXECUTABLE : NOT_DONE
-  return new CommandFailure(`${program} cannot be run: ${errorText(error)}.`, status)
+  return new CommandFailure(`Cannot run ${program}: ${errorText(error)}.`, status)
 }
 
 /** Checks that there is such a program, before the first event needs it. @throws {CommandFailure} */
@@ -109,7 +109,7 @@ export function checkProgram([program = '']: readonly string[], context: Command
   const paths = folders.map((folder) => resolve(context.cwd, folder, program))
   if (paths.some(isProgram)) return
   if (!paths.some((path) => existsSync(path))) throw unstarted([program], { code: 'ENOENT' })
-  throw new CommandFailure(`${program} cannot be run: it is not executable.`, NOT_EXECUTABLE)
+  throw new CommandFailure(`Cannot run ${program}: it is not executable.`, NOT_EXECUTABLE)
 }
 
 function isProgram(path: string): boolean {

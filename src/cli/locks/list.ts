@@ -72,7 +72,8 @@ async function watchLocks(options: ListOptions, context: CommandContext): Promis
   } finally {
     forget()
   }
-  if (!stop.signal.aborted) throw new CommandFailure(`${shortUrl(url)} closed the stream of locks.`)
+  if (!stop.signal.aborted)
+    throw new CommandFailure(`${shortUrl(url)} closed the stream of lock changes.`)
 }
 
 function tell(line: string, { json }: ListOptions, context: CommandContext): void {

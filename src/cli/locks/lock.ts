@@ -175,7 +175,7 @@ export async function acquire(request: LockRequest): Promise<AgentLock> {
       const isOver = left !== undefined && left < RETRY_MS
       const status = TEMPORARY.has(code) || (restarts && isOver) ? NOT_ACQUIRED : NOT_DONE
       if (!restarts || isOver || signal.aborted) throw new CommandFailure(message, status, code)
-      request.waits(`${message} Trying again.`)
+      request.waits(`${message} Retrying.`)
       await pause(RETRY_MS, signal)
     } finally {
       clearTimeout(hint)
@@ -187,7 +187,9 @@ export async function acquire(request: LockRequest): Promise<AgentLock> {
 export function lockName(name: string): string {
   // URLs drop the segments `.` and `..`, also where they are percent-encoded.
   if (['', '.', '..'].includes(name))
-    throw wrongUse(`"${name}" is no name of a lock: give 1 to 255 bytes, such as nightly-report.`)
+    throw wrongUse(
+      `"${name}" is not a valid lock name. Use 1 to 255 bytes, such as nightly-report.`,
+    )
   return name
 }
 
@@ -209,7 +211,7 @@ export async function runGuarded(
   const { name, token, signal: lost } = held
   // The exit status of a program that was ended is not used: it would look like one that it chose.
   const loss = (): CommandFailure =>
-    new CommandFailure(`${shown(errorText(lost.reason))} The command was ended.`, NOT_DONE)
+    new CommandFailure(`${shown(errorText(lost.reason))} The command was terminated.`, NOT_DONE)
   if (lost.aborted) throw loss()
   const env = { ...job.env, MURMUR_LOCK: name, MURMUR_TOKEN: String(token) }
   const child = new Child({ ...job, env, ...(connection && { connection }) }, context)

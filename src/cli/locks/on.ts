@@ -50,7 +50,7 @@ export async function on(
     const meant = meantBy(name)
     const hint = meant === undefined ? 'docs/api.md lists the events.' : `did you mean ${meant}?`
     // No more than a warning: a newer agent may have such an event.
-    context.err.write(`murmur: No event is known as ${shown(name)}: ${hint}\n`)
+    context.err.write(`murmur: Unknown event ${shown(name)}: ${hint}\n`)
   }
   const url = targetOf(options.api, context)
   const runner = options.once === true ? new OnOneHost(url, context) : new OnEachHost(context)
@@ -135,7 +135,9 @@ export class OnOneHost {
   async end(): Promise<void> {
     this.stopping.abort()
     if (this.open.size > 0)
-      this.says('Waits up to 30 s, so that no other agent runs it again; Ctrl-C ends that too.')
+      this.says(
+        'Waiting up to 30 s so that no other agent repeats the command. Press Ctrl-C to skip.',
+      )
     await Promise.all(this.open)
     this.forget()
   }
@@ -175,7 +177,7 @@ export class OnOneHost {
     } catch (thrown) {
       if (!(thrown instanceof CommandFailure)) throw thrown
       if (thrown.code === 'lock.held') {
-        this.says(`${words}: left to another agent.`)
+        this.says(`${words}: handled by another agent.`)
         return 'held'
       }
       if (!this.stopping.signal.aborted) this.says(`${words}: not run here. ${thrown.message}`)
@@ -270,7 +272,7 @@ async function runTold(
   try {
     const status = await run()
     const took = duration(performance.now() - start)
-    err.write(`${eventWords(event)}: ${program} ended with ${status} after ${took}.\n`)
+    err.write(`${eventWords(event)}: ${program} exited with ${status} after ${took}.\n`)
     return status
   } catch (thrown) {
     err.write(`${eventWords(event)}: ${errorText(thrown)}\n`)

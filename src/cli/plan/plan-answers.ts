@@ -31,7 +31,7 @@ export async function planReplicas(options: PlanOptions, context: CommandContext
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
   const placement = placementOf(topologyIn(await parsed(options.topology, context), options))
-  await draw(compare(placement, placement), 'Who owns what', undefined, options, context)
+  await draw(compare(placement, placement), 'Ring ownership', undefined, options, context)
   const warnings = warningsOf(placement)
   if (!options.json) {
     print(ownershipText(placement, context.out.columns), context)
@@ -53,9 +53,7 @@ export async function planChanges(
   context: CommandContext,
 ): Promise<void> {
   if (changes.length === 0)
-    throw wrongUse(
-      'nothing is to change: give --add, --remove, --replace, --rf, --rack or --rebalance.',
-    )
+    throw wrongUse('no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.')
   const file = await parsed(options.topology, context)
   const { tokens, data, rate } = options
   const sized = tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
@@ -93,7 +91,7 @@ async function parsed(file: string, { cwd }: CommandContext): Promise<unknown> {
   } catch (thrown) {
     throw wrongUse(`${file} is not JSON: ${complaintOf(thrown)}${invisibleIn(text)}.`)
   }
-  if (isTooDeep(found)) throw wrongUse(`${file} is no topology: ${TOO_DEEP}.`)
+  if (isTooDeep(found)) throw wrongUse(`${file} is not a valid topology: ${TOO_DEEP}.`)
   return found
 }
 
@@ -146,7 +144,7 @@ function titleOf(change: WhatIf): string {
     case 'replace':
       return `${change.by} replaces ${change.name}`
     case 'copies':
-      return `${change.factor.all} copies${change.dc === '' ? '' : ` in ${change.dc}`}`
+      return `replication factor ${change.factor.all}${change.dc === '' ? '' : ` in ${change.dc}`}`
     case 'rack':
       return `${change.name} moves to rack ${change.rack}`
     case 'rebalance':

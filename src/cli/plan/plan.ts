@@ -8,8 +8,9 @@ import { jsonOption } from '../asking.js'
 import type { CommandContext } from '../command-context.js'
 
 const NOTES = `
-A topology file: { "strategy": "NetworkTopologyStrategy", "replication": { "dc1": 3 }, "nodes": [ {
-"name": "n1", "dc": "dc1", "rack": "r1", "tokens": ["-42"] } ] }; SimpleStrategy: "replication": 3.
+A topology file looks like this (for SimpleStrategy, write "replication": 3):
+  { "strategy": "NetworkTopologyStrategy", "replication": { "dc1": 3 },
+    "nodes": [ { "name": "n1", "dc": "dc1", "rack": "r1", "tokens": ["-42"] } ] }
 
 Examples:
   murmur plan ownership --topology ring.json
@@ -21,16 +22,20 @@ Examples:
 export function planCommands(program: Command, context: CommandContext): void {
   const plan = program
     .command('plan')
-    .description('offline: replicas, balance and what a change would move')
+    .description('analyze a ring offline, from a topology file')
     .addHelpText('after', NOTES)
-  question(plan, 'replicas', 'the replicas of every range').action(async (options: PlanOptions) => {
-    const { planReplicas } = await import('./plan-answers.js')
-    await planReplicas(options, context)
-  })
-  question(plan, 'ownership', 'who holds how much').action(async (options: PlanOptions) => {
-    const { planOwnership } = await import('./plan-answers.js')
-    await planOwnership(options, context)
-  })
+  question(plan, 'replicas', 'list the replicas of every range').action(
+    async (options: PlanOptions) => {
+      const { planReplicas } = await import('./plan-answers.js')
+      await planReplicas(options, context)
+    },
+  )
+  question(plan, 'ownership', 'show how much of the ring each node owns').action(
+    async (options: PlanOptions) => {
+      const { planOwnership } = await import('./plan-answers.js')
+      await planOwnership(options, context)
+    },
+  )
   changeCommand(plan, context)
 }
 
@@ -38,12 +43,12 @@ function question(plan: Command, name: string, description: string): Command {
   const command = plan
     .command(name)
     .description(description)
-    .requiredOption('--topology <FILE>', 'the topology file, JSON')
+    .requiredOption('--topology <FILE>', 'topology file (JSON)')
     .addOption(jsonOption())
   if (name === 'replicas') return command
   return command
-    .option('--svg <FILE>', 'draw the ring')
-    .option('--html <FILE>', 'a page with the picture and all figures')
+    .option('--svg <FILE>', 'write a drawing of the ring')
+    .option('--html <FILE>', 'write a report with the drawing and all figures')
 }
 
 function changeCommand(plan: Command, context: CommandContext): void {
@@ -51,21 +56,22 @@ function changeCommand(plan: Command, context: CommandContext): void {
   const changes: WhatIf[] = []
   const change = (flags: string, says: string, read: (text: string) => WhatIf): Option =>
     new Option(flags, says).argParser((text: string) => changes.push(read(text)))
-  question(plan, 'change', 'what a change would move, and what it would cost')
-    .addOption(change('--add <NAME:DC:RACK[:WEIGHT]>', 'a node joins', readAdd))
-    .addOption(change('--remove <NAME>', 'a node leaves', (name) => ({ kind: 'remove', name })))
-    .addOption(change('--replace <OLD=NEW>', 'a node takes the tokens of another', readReplace))
-    .addOption(change('--rf <[DC=]COPIES>', 'another number of copies', readCopies))
-    .addOption(change('--rack <NAME=RACK>', 'a node stands in another rack', readRack))
-    .option('--rebalance', 'token moves that level the ring, when the changes are done')
+  question(plan, 'change', 'estimate how much data a change would move, and how long that takes')
+    .addOption(change('--add <NAME:DC:RACK[:WEIGHT]>', 'add a node', readAdd))
+    .addOption(change('--remove <NAME>', 'remove a node', (name) => ({ kind: 'remove', name })))
+    .addOption(change('--replace <OLD=NEW>', "give a node's tokens to a new node", readReplace))
+    .addOption(change('--rf <[DC=]FACTOR>', 'change the replication factor', readCopies))
+    .addOption(change('--rack <NAME=RACK>', 'move a node to another rack', readRack))
+    .option('--rebalance', 'rebalance the ring after the other changes')
+    .option('--tokens <COUNT>', 'tokens per added node (default: 16 times its weight)', readCount)
+    .option('--data <SIZE>', 'size of the data before replication, such as 2TiB', readSize)
     .option(
-      '--tokens <COUNT>',
-      'tokens of each node added; 16 times its weight if not given',
-      readCount,
+      '--rate <SIZE>',
+      'streaming throughput of each node, in bytes per second',
+      readRate,
+      50 * 1024 * 1024,
     )
-    .option('--data <SIZE>', 'bytes of one copy of everything, such as 2TiB', readSize)
-    .option('--rate <SIZE>', 'bytes per second that a node takes in', readRate, 50 * 1024 * 1024)
-    .option('--write <FILE>', 'write the topology as it is afterwards')
+    .option('--write <FILE>', 'write the resulting topology')
     .action(async (options: PlanChangeOptions & { rebalance?: true }) => {
       const { planChanges } = await import('./plan-answers.js')
       const all: WhatIf[] = options.rebalance ? [...changes, { kind: 'rebalance' }] : changes
@@ -83,7 +89,7 @@ function readAdd(text: string): WhatIf {
     (heavy !== undefined && !(heavy > 0 && heavy <= 100))
   )
     throw new InvalidArgumentError(
-      'Give NAME:DC:RACK, such as n7:dc1:r2, or with a weight n7:dc1:r2:2.',
+      'Expected NAME:DC:RACK, such as n7:dc1:r2, or with a weight, n7:dc1:r2:2.',
     )
   return {
     kind: 'add',
@@ -102,23 +108,24 @@ function readRack(text: string): WhatIf {
 }
 
 function readCopies(text: string): WhatIf {
-  const [dc, copies] = text.includes('=') ? pair(text, 'DC=COPIES, such as dc1=5') : ['', text]
+  const [dc, copies] = text.includes('=') ? pair(text, 'DC=FACTOR, such as dc1=5') : ['', text]
   const factor = parseFactor(copies)
   if (factor === undefined)
-    throw new InvalidArgumentError('Give a number of copies, such as 3 or dc1=3.')
+    throw new InvalidArgumentError('Expected a replication factor, such as 3 or dc1=3.')
   return { kind: 'copies', dc, factor }
 }
 
 function pair(text: string, shape: string): readonly [string, string] {
   const [, before, after] = /^([^=]+)=([^=]+)$/.exec(text) ?? []
-  if (before === undefined || after === undefined) throw new InvalidArgumentError(`Give ${shape}.`)
+  if (before === undefined || after === undefined)
+    throw new InvalidArgumentError(`Expected ${shape}.`)
   return [before, after]
 }
 
 function readCount(text: string): number {
   const count = Number(text)
   if (!Number.isInteger(count) || count < 1 || count > 1536)
-    throw new InvalidArgumentError('Give a whole number from 1 to 1536.')
+    throw new InvalidArgumentError('Expected an integer from 1 to 1536.')
   return count
 }
 
@@ -127,7 +134,7 @@ const UNITS = ['', 'k', 'm', 'g', 't', 'p']
 /** The bytes of `2TiB`, `500 GB` or `1048576`. */
 function readSize(text: string): number {
   const [, digits, unit = '', binary] = /^(\d+(?:\.\d+)?) ?([kmgtp]?)(i?)b?$/i.exec(text) ?? []
-  if (digits === undefined) throw new InvalidArgumentError('Give a size such as 2TiB or 500GB.')
+  if (digits === undefined) throw new InvalidArgumentError('Expected a size such as 2TiB or 500GB.')
   const step = binary === '' ? 1000 : 1024
   let size = Number(digits)
   for (let i = UNITS.indexOf(unit.toLowerCase()); i > 0; i--) size *= step
@@ -138,5 +145,5 @@ function readSize(text: string): number {
 function readRate(text: string): number {
   const rate = readSize(text)
   if (rate > 0) return rate
-  throw new InvalidArgumentError('Give a size above 0, such as 50MiB.')
+  throw new InvalidArgumentError('Expected a size above 0, such as 50MiB.')
 }

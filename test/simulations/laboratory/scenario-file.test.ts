@@ -101,6 +101,6 @@ test('--dry-run says what would happen, and runs nothing', async () => {
   const words = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
   expect(await run(words.split(' '), context)).toBe(0)
   expect(context.out.text).toContain('100 runs: 50 seeds x 2 protocols')
-  expect(context.out.text).toMatch(/^ {2}50 s +b1 stands still for 2 s$/m)
+  expect(context.out.text).toMatch(/^ {2}50 s +b1 pauses for 2 s$/m)
   expect(context.out.text).not.toContain('PASSED')
 })

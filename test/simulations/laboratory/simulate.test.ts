@@ -81,7 +81,7 @@ describe('--show messages', () => {
 
   test('tells the last messages above the outcome, one a line, and how many came before', async () => {
     const [before, ...lines] = await said('--show', 'messages')
-    expect(before).toMatch(/^\d+ earlier messages are left out$/)
+    expect(before).toMatch(/^\d+ earlier messages omitted$/)
     expect(lines).toHaveLength(200)
     for (const line of lines) expect(line).toMatch(/^ +\d+\.\d{3} {2}n\d [-=]> n\d {2}\w/)
     expect(lines.join('\n')).toMatch(
@@ -97,7 +97,7 @@ describe('--show messages', () => {
       expect(Number(line.slice(0, 8))).toBeGreaterThanOrEqual(3)
       expect(Number(line.slice(0, 8))).toBeLessThanOrEqual(5)
     }
-    expect(await said('--of', 'n7')).toContain('no node is called n7, but n1, n2, n3')
+    expect(await said('--of', 'n7')).toContain('unknown node n7; the nodes include n1, n2, n3')
   })
 
   test('wrong times, and output for programs, are refused', async () => {
@@ -117,7 +117,7 @@ test('Ctrl-C in the middle keeps what was measured, marked as a part', async () 
   const { passed, measures } = v.parse(Outcome, JSON.parse(context.out.text))
   expect(passed).toBe(false)
   expect(measures.complete).toBe(false)
-  expect(context.err.text).toContain('stopped before the end')
+  expect(context.err.text).toContain('interrupted')
 })
 
 describe('wrong use', () => {
@@ -125,13 +125,13 @@ describe('wrong use', () => {
     expect(await complaint('convergance')).toContain('did you mean convergence?')
     expect(await complaint('detection --crush one')).toContain('did you mean --crash?')
     expect(await complaint('detection --compare swin')).toContain('did you mean swim?')
-    expect(await complaint('detection --set relay=2')).toContain('did you mean relays?')
+    expect(await complaint('detection --set relay=2')).toContain('did you mean indirectProbes?')
   })
 
   test('a value out of bounds: the range', async () => {
     expect(await complaint('detection --nodes 1')).toContain('2 to 20000 nodes')
     expect(await complaint('detection --crash two')).toContain('one of one, tenth, rack')
-    expect(await complaint('detection --seed -1')).toContain('whole number')
+    expect(await complaint('detection --seed -1')).toContain('0 to 9007199254740991')
   })
 
   test('a size that does not fit: what it needs, the limit, what would fit', () => {
@@ -205,9 +205,9 @@ describe('a scenario file', () => {
       'mine',
     )
     expect(read.kind === 'broken' ? read.problems : read).toEqual([
-      { path: 'steps.0.fault.nodes.0', says: expect.stringContaining('no node is called n4') },
+      { path: 'steps.0.fault.nodes.0', says: expect.stringContaining('unknown node n4') },
       { path: 'settings.profile', says: 'must be one of lan, calm, wan' },
-      { path: 'settings.relais', says: expect.stringContaining('did you mean relays?') },
+      { path: 'settings.relais', says: expect.stringContaining('did you mean indirectProbes?') },
     ])
   })
 
@@ -243,7 +243,7 @@ describe('a scenario file', () => {
     ])
     const mistyped = readRing({ ...ring, steps: [{ at: 1, act: { kind: 'trapp' } }] }, 'mine')
     expect(mistyped.kind === 'broken' ? mistyped.problems : mistyped).toEqual([
-      { path: 'steps.0.act.kind', says: '"trapp" is no fault, did you mean trap?' },
+      { path: 'steps.0.act.kind', says: 'unknown fault "trapp", did you mean trap?' },
     ])
     expect(steps({ kind: 'trap', on: 'proposed', wait: 1, what: 'hug', span: 1 })).toEqual([
       'steps.0.act.what',
@@ -261,7 +261,7 @@ describe('a scenario file', () => {
     expect(await run(['simulate', 'ring.json', '--seed', '5', '--json'], context)).toBe(0)
     const told: unknown = JSON.parse(context.out.text)
     expect(told).toMatchObject({ scenario: 'ring', seed: 5, nodes: 2, passed: true })
-    expect(await complaint('ring.json --csv', context)).toContain('--csv does not go with')
+    expect(await complaint('ring.json --csv', context)).toContain('--csv does not apply')
   })
 
   test('that is no YAML at all is refused with the place', async () => {
@@ -287,7 +287,7 @@ test('a report and a figure stand alone and carry their command', async () => {
       expect(text).not.toMatch(/(src|href)="?(https?:)?\/\//)
     }
     expect(page.match(/<svg /g)?.length).toBeGreaterThanOrEqual(4)
-    expect(page).toContain('download="when-a-crash-is-known.csv" href="data:text/csv')
+    expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
     // The film has a time for each of the two that hear of the crash, and its script can be read.
     const [, film = ''] = /data-film='([^']*)'/.exec(page) ?? []
     expect(JSON.parse(film)).toContainEqual(

@@ -81,13 +81,13 @@ describe('protocols with settings of their own', () => {
 
   test.each([
     ['swim:suspicionMlt=4', 'did you mean suspicionMult?'],
-    ['swim:suspicionMaxTimeoutMult=4', 'swim has no part that uses it, lifeguard has'],
-    ['murmur:suspicionMult=4', 'murmur simulate protocols lists them'],
+    ['swim:suspicionMaxTimeoutMult=4', 'has no effect on swim'],
+    ['murmur:suspicionMult=4', 'murmur simulate protocols'],
     ['swim:k=99', 'indirectChecks: "99" is not valid; expected 0 to 16 members'],
     ['casandra', 'did you mean cassandra?'],
-    ['rapid:H=11', 'give L <= H <= K, not 3, 11 and 10'],
+    ['rapid:H=11', 'L <= H <= K, got 3, 11 and 10'],
     ['phi-accrual:treshold=3', 'threshold'],
-    ['swim:k', 'give NAME:KEY=VALUE'],
+    ['swim:k', 'NAME:KEY=VALUE'],
   ])('%s is refused', async (asked, why) => {
     const { code, err } = await simulate(`small --compare ${asked}`)
     expect(code).toBe(2)
@@ -96,7 +96,7 @@ describe('protocols with settings of their own', () => {
 
   test('what --set does not reach is said', async () => {
     const { err } = await simulate('small --nodes 2 --compare swim --set suspicionFactor=3')
-    expect(err.text).toContain('--set suspicionFactor=3 does not reach swim')
+    expect(err.text).toContain('--set suspicionFactor=3 does not apply to swim')
   })
 })
 
@@ -107,7 +107,7 @@ describe('a sweep', () => {
     const { code, out } = sweep(`${words} --data whole --report sweep.html --figure sweep.pdf`)
     expect(code).toBe(0)
     expect(out).toMatch(
-      /a crash is known to the last node\n +nodes +protocol +mean +95 % interval +median +p95 +worst/,
+      /crash known to the last node\n +nodes +protocol +mean +95 % interval +median +p95 +worst/,
     )
     expect(out).toMatch(/3 +murmur +\d+ ms/)
     expect(out).toContain(`repeat with: murmur simulate ${words}`)
@@ -148,6 +148,6 @@ describe('a sweep', () => {
   test('does not mix its data with that of another', () => {
     const { code, err } = sweep('small --seeds 1-3 --data whole')
     expect(code).toBe(1)
-    expect(err).toContain('has the data of another sweep')
+    expect(err).toContain('another sweep')
   })
 })

@@ -1,0 +1,78 @@
+/** Interprets the measurements of a simulation: its main result, and what murmur pays for it. */
+import type { Summary } from '../measures/summary.js'
+import { figureText, measureWords } from '../measures/words.js'
+import type { Figure } from '../scenarios/named.js'
+
+/** The results of murmur, and of the protocol that it is compared with, if any. */
+export interface Results {
+  readonly ours: Summary
+  readonly baseline?: { readonly name: string; readonly summary: Summary } | undefined
+}
+
+/** The measures that a conclusion can cite, each as a phrase around its value. */
+const PHRASES = {
+  detectionLastMs: (value: string) => `crash detected within ${value}`,
+  arrivalLastMs: (value: string) => `join propagated within ${value}`,
+  factLastMs: (value: string) => `metadata propagated within ${value}`,
+  wholeMs: (value: string) => `cluster formed in ${value}`,
+  agreedMs: (value: string) => `converged ${value} after the last fault`,
+  falseAlarms: (value: string) => `${value} false ${value === '1' ? 'alarm' : 'alarms'}`,
+}
+
+type Measure = keyof typeof PHRASES
+
+/** The measures that answer each kind of scenario, best first. */
+const ANSWERS: Readonly<Record<Figure, readonly Measure[]>> = {
+  detection: ['detectionLastMs', 'agreedMs'],
+  infection: ['arrivalLastMs', 'factLastMs', 'agreedMs'],
+  alarms: ['detectionLastMs'],
+  tables: ['wholeMs', 'agreedMs'],
+  traffic: ['agreedMs'],
+  phi: ['detectionLastMs', 'agreedMs'],
+}
+
+/** One line with the measure that answers the scenario, and the number of false alarms. */
+export function describeConclusion(figure: Figure, results: Results): string {
+  const answer = ANSWERS[figure].find((key) => typeof results.ours[key] === 'number')
+  const keys: Measure[] = answer === undefined ? ['falseAlarms'] : [answer, 'falseAlarms']
+  const phrases = keys.map(
+    (key) => `${PHRASES[key](formatMeasure(results.ours, key))}${formatBaseline(results, key)}`,
+  )
+  // A time covers only the nodes that got the update, so it must not stand alone if some did not.
+  const missed = answer?.endsWith('LastMs') ? results.ours[answer.replace('LastMs', 'Missed')] : 0
+  const caveat = (missed ?? 0) > 0 ? [`missed by ${missed} nodes`] : []
+  return `Conclusion: ${[...phrases, ...caveat].join('; ')}.`
+}
+
+/** One paragraph for each known cost of fast detection that shows in these results. */
+export function describeTradeOffs(results: Results): string[] {
+  const { ours, baseline } = results
+  if (baseline === undefined) return []
+  const excess = (key: string): number => (ours[key] ?? NaN) - (baseline.summary[key] ?? NaN)
+  const cite = (key: string): string => `${formatMeasure(ours, key)}${formatBaseline(results, key)}`
+  const tradeOffs: string[] = []
+  if (excess('troubledCalledDown') > 0) {
+    const later = excess('agreedMs') > 0 ? `, and converged after ${cite('agreedMs')}` : ''
+    tradeOffs.push(
+      `Trade-off: murmur marked impaired (paused or badly connected) nodes down more often, ` +
+        `${cite('troubledCalledDown')}${later}. The short suspicion timeout that detects crashes ` +
+        'quickly also catches these nodes. To tolerate longer pauses, raise suspicionFactor.',
+    )
+  }
+  if (excess('detectionLastMs') < 0 && excess('steadyBytesPerSecond') > 0) {
+    tradeOffs.push(
+      `Trade-off: faster detection costs more traffic per node, ${cite('steadyBytesPerSecond')}.`,
+    )
+  }
+  return tradeOffs
+}
+
+function formatMeasure(summary: Summary, key: string): string {
+  return figureText(summary[key], measureWords[key]?.unit ?? 'count')
+}
+
+function formatBaseline({ baseline }: Results, key: string): string {
+  return baseline === undefined
+    ? ''
+    : ` (${baseline.name}: ${formatMeasure(baseline.summary, key)})`
+}
