@@ -56,7 +56,7 @@ async function draw(path, width, height) {
   await page.getByRole('heading', { name: 'n5 is down.' }).waitFor()
   await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
   await page.getByRole('button', { name: 'Find' }).click()
-  await page.getByText('user:17 is on').waitFor()
+  await page.getByText('Replicas of user:17').waitFor()
   // For what the nodes exchange now, and not since their start.
   await page.waitForTimeout(6000)
   await page.evaluate('scrollTo(0, 0)')

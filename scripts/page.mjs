@@ -38,13 +38,14 @@ export async function buildPages() {
   const style = (await colours()) + made('.css')
   // Whatever stands in a text of the script must not end it.
   const script = made('.js').replaceAll('</script', '<\\/script')
-  const missing = '<noscript>This page needs JavaScript: `murmur status` says the same.</noscript>'
+  const missing =
+    '<noscript>The dashboard needs JavaScript. Use <code>murmur status</code> instead.</noscript>'
   return {
     dashboard: page('Murmuration', style, missing, script),
     runbook: page(
       'Runbook',
       style,
-      `<main class="manual card"><a href="./">To the dashboard</a>${runbook()}</main>`,
+      `<main class="manual card"><a href="./">Back to the dashboard</a>${runbook()}</main>`,
     ),
     metafile,
   }

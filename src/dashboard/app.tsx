@@ -55,9 +55,7 @@ export function App() {
   if (view === undefined) {
     const isSilent = known.silentSince !== undefined
     return (
-      <main class="quiet">
-        {isSilent ? 'The agent does not answer; the page tries again.' : 'Asking the agent …'}
-      </main>
+      <main class="quiet">{isSilent ? 'Cannot reach the agent. Retrying …' : 'Loading …'}</main>
     )
   }
   return (

@@ -1,9 +1,11 @@
 /** A table that scrolls by itself where it is too wide for the page. */
 import type { ComponentChildren } from 'preact'
 
+/** A title, optionally with a CSS class for its column. A column of buttons has the title ''. */
+export type TableColumn = string | readonly [title: string, look: string]
+
 interface TableProps {
-  /** The titles, some with a CSS class for their column; '' above a column of buttons. */
-  readonly columns: readonly (string | readonly [title: string, look: string])[]
+  readonly columns: readonly TableColumn[]
   readonly look?: string
   /** The rows. */
   readonly children?: ComponentChildren

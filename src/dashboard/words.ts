@@ -1,6 +1,13 @@
 /** Values as the page shows them; '' where a value is not known. */
 import { formatBytes } from '../base/quantity.js'
 import { clockTime, dayAndTime, duration } from '../cli/layout/time.js'
+import type { NodeAnswer } from '../client/answers.js'
+
+export function describeBuild({ build }: Pick<NodeAnswer, 'build'>): string {
+  if (!build) return 'version unknown (0.1.0 does not report it)'
+  const commit = build.commit === null ? '' : `, commit ${build.commit}`
+  return `version ${build.version}${commit}, supports feature level ${build.featureLevel}`
+}
 
 export function loadOf(bytes: number | null): string {
   return bytes === null ? '' : formatBytes(bytes)

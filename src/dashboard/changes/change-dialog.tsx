@@ -5,7 +5,7 @@ import type { PreviewAnswer } from '../../client/change-answers.js'
 import { MEANT_CLUSTER, MEANT_HOST } from '../../client/meant.js'
 import { shapeOf } from '../../client/question.js'
 import { isRefusal, sayFailure, send as request } from '../live/api.js'
-import { Command } from '../said.js'
+import { Command, Said } from '../said.js'
 import type { Draft, DraftInput } from './draft.js'
 import { Preview } from './preview.js'
 
@@ -23,8 +23,9 @@ interface ChangeDialogProps {
   readonly onClose: () => void
 }
 
-const GOES_ON = 'Requested. The change continues when you close this page.'
-const UNSURE = 'No answer came: the change may have been made. Look before you ask for it again.'
+const GOES_ON = 'Submitted. The change continues even if you close this page.'
+const UNSURE =
+  'No response from the agent. The change may have been applied; check before you retry.'
 
 /** How far the dialog is: nothing asked yet, previewed, refused, or asked for. */
 type Stage =
@@ -97,7 +98,11 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
         <Fields draft={draft} given={given} isSent={isSent} onGiven={setGiven} />
         <div role="status">
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
-          {stage.kind === 'refused' && <p class="grave">{stage.says}</p>}
+          {stage.kind === 'refused' && (
+            <p class="grave">
+              <Said text={stage.says} />
+            </p>
+          )}
           {stage.kind === 'asked' && <p>{draft.done ?? GOES_ON}</p>}
         </div>
         {stage.kind !== 'asked' && isGood && draft.typed !== undefined && (
@@ -113,7 +118,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
           </label>
         )}
         <p class="soft">
-          In a terminal: <Command>{command}</Command>
+          Equivalent command: <Command>{command}</Command>
         </p>
         <p class="buttons">
           {stage.kind !== 'asked' && (

@@ -1,5 +1,7 @@
 /** The changes that the page offers: what each asks its user, and the request that it makes of the answers. */
+import { natural } from '../../base/natural.js'
 import { shellWord } from '../../base/shell-word.js'
+import type { NodeAnswer } from '../../client/answers.js'
 import { copiesIn, noCopies } from '../../client/copies.js'
 import { questionFor, type ApiQuestion } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
@@ -74,7 +76,7 @@ export function decommission(node: Named): Draft {
   const { hostId, name } = node
   return {
     title: `Decommission ${name}`,
-    risk: 'Even if copies or racks become too few',
+    risk: 'Force, even if fewer nodes or racks remain than the replication factor needs',
     previewed: true,
     request: ({ isRisked: force }) =>
       changing(
@@ -114,11 +116,11 @@ export function remove(nodes: readonly Named[]): Draft {
 /** @param others the names of nodes that can take its place: they are up, and no members yet */
 export function replace(node: Named, others: readonly string[]): Draft {
   const { hostId, name } = node
-  const by = { name: 'by', label: 'By', value: others[0] ?? '', among: others }
+  const by = { name: 'by', label: 'Replacement', value: others[0] ?? '', among: others }
   return {
     title: `Replace ${name}`,
     fields: [by],
-    risk: 'Even if a range has no majority left: rows may be lost',
+    risk: 'Accept data loss in ranges that have no quorum of live replicas',
     typed: name,
     previewed: true,
     request: ({ values: { by = '' }, isRisked: acceptDataLoss }) =>
@@ -135,8 +137,8 @@ export function forget(node: Named): Draft {
 }
 
 export const found: Draft = {
-  ...plain('Found a ring', { kind: 'found' }, ['cluster', 'found'], false),
-  says: 'All nodes that are up now become its members; later ones join by themselves.',
+  ...plain('Bootstrap the ring', { kind: 'found' }, ['cluster', 'bootstrap'], false),
+  says: 'All nodes that are up now become its initial members. Nodes started later join automatically.',
 }
 
 export function cancel(id: string, what: string): Draft {
@@ -145,17 +147,15 @@ export function cancel(id: string, what: string): Draft {
 
 export const rebalance: Draft = {
   title: 'Rebalance the ring',
-  fields: [
-    { name: 'bar', label: "Most that a node may hold, over its rack's mean", value: '1.05' },
-  ],
+  fields: [{ name: 'bar', label: 'Max. imbalance (ratio to rack mean)', value: '1.05' }],
   previewed: true,
   request: ({ values: { bar = '' } }) =>
-    changing({ kind: 'rebalance', bar: Number(bar) }, lineOf('rebalance', '--bar', bar)),
+    changing({ kind: 'rebalance', bar: Number(bar) }, lineOf('rebalance', '--max-imbalance', bar)),
 }
 
 /** @param replication in the form of `--replication`: `dc1=3,dc2=2` */
 export function keyspace(kind: 'create' | 'alter', name: string, replication: string): Draft {
-  const copies = { name: 'replication', label: 'Copies', value: replication }
+  const copies = { name: 'replication', label: 'Replication factor', value: replication }
   return {
     title: kind === 'create' ? 'Create a keyspace' : `Alter ${name}`,
     fields: kind === 'create' ? [{ name: 'name', label: 'Name', value: name }, copies] : [copies],
@@ -168,9 +168,18 @@ export function keyspace(kind: 'create' | 'alter', name: string, replication: st
         { kind, keyspace: named, replication: read ?? {} },
         lineOf('keyspace', kind, named, '--replication', wanted),
       )
-      return read === undefined ? { ...request, problem: `Copies: ${noCopies(wanted)}` } : request
+      return read === undefined
+        ? { ...request, problem: `Replication factor: ${noCopies(wanted)}` }
+        : request
     },
   }
+}
+
+/** Proposes three replicas in each datacenter that has ring members. */
+export function createKeyspace(nodes: readonly Pick<NodeAnswer, 'dc' | 'state'>[]): Draft {
+  const members = nodes.filter(({ state }) => state !== 'left' && state !== 'joining')
+  const dcs = [...new Set(members.map(({ dc }) => dc))].sort(natural)
+  return keyspace('create', '', dcs.map((dc) => `${dc}=3`).join())
 }
 
 export function drop(name: string): Draft {
@@ -183,7 +192,7 @@ export function configure(name: string, value: string): Draft {
     title: `Set ${name}`,
     // A field of one line would drop the line ends.
     fields: [
-      { name: 'value', label: 'Value; empty for the default', value, isLong: value.includes('\n') },
+      { name: 'value', label: 'Value (empty resets it)', value, isLong: value.includes('\n') },
     ],
     previewed: true,
     request: ({ values: { value: wanted = '' } }) =>
@@ -195,7 +204,7 @@ export function configure(name: string, value: string): Draft {
 }
 
 export const upgrade = plain(
-  'Turn on the features that all members support',
+  'Upgrade the feature level',
   { kind: 'upgrade' },
   ['config', 'upgrade'],
   true,
@@ -204,9 +213,9 @@ export const upgrade = plain(
 /** Stops the agent that serves this page. */
 export function stop(how: 'drain' | 'leave', name: string): Draft {
   return {
-    title: how === 'drain' ? `Stop ${name}, which comes back` : `Let ${name} leave, and stop it`,
+    title: how === 'drain' ? `Stop ${name} for a restart` : `Stop ${name} and mark it as left`,
     isOwn: true,
-    risk: 'Even if the other nodes need it',
+    risk: 'Force, even if this breaks a quorum',
     typed: name,
     previewed: false,
     request: ({ isRisked }) => ({
@@ -219,7 +228,7 @@ export function stop(how: 'drain' | 'leave', name: string): Draft {
 /** Has the copies of a keyspace compared before their turn. @param name '' for all keyspaces */
 export function compare(name: string): Draft {
   return {
-    title: name === '' ? 'Compare all copies now' : `Compare the copies of ${name} now`,
+    title: name === '' ? 'Repair all keyspaces' : `Repair ${name}`,
     previewed: false,
     request: () => ({
       question: () =>

@@ -1,6 +1,7 @@
 /** What would come of a change: whether it would be done, and how much each node would copy from others. */
 import type { PreviewAnswer } from '../../client/change-answers.js'
 import { loadOf, shareOf } from '../words.js'
+import { Said } from '../said.js'
 import { Table } from '../table.js'
 
 /** The largest copies that are listed; the others are counted. */
@@ -18,14 +19,24 @@ export function Preview({
   return (
     <>
       <p class={verdict === 'refused' ? 'grave' : ''}>
-        {{ done: '', waits: 'It would wait: ', void: 'Nothing to do: ', refused: '' }[verdict]}
-        {why}. {next}
+        {
+          { done: '', waits: 'The change would be queued: ', void: 'Nothing to do: ', refused: '' }[
+            verdict
+          ]
+        }
+        <Said text={`${why}. ${next ?? ''}`} />
       </p>
-      {plan !== null && flows.length === 0 && <p>No data is copied.</p>}
+      {plan !== null && flows.length === 0 && <p>No data needs to be streamed.</p>}
       {flows.length > 0 && (
         <>
           <Table
-            columns={['Keyspace', 'From', 'To', ['Of the ring', 'number'], ['About', 'number']]}
+            columns={[
+              'Keyspace',
+              'From',
+              'To',
+              ['Share of ring', 'number'],
+              ['Estimated size', 'number'],
+            ]}
           >
             {flows.slice(0, SHOWN).map(({ keyspace, from, to, share, bytes }) => (
               <tr key={`${keyspace} ${from} ${to}`}>
@@ -37,7 +48,7 @@ export function Preview({
               </tr>
             ))}
           </Table>
-          {more > 0 && <p class="soft">and {more} smaller copies</p>}
+          {more > 0 && <p class="soft">and {more} smaller transfers</p>}
         </>
       )}
     </>

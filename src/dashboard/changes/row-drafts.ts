@@ -10,12 +10,12 @@ export interface DraftedRow {
 /** @param held the present value, null where there is no such row, undefined where nobody knows */
 export function writeRow(row: DraftedRow, held: string | null | undefined): Draft {
   const none =
-    held === null ? 'There is no such row yet.' : 'No replica answers: the row may exist.'
+    held === null ? 'This creates a new row.' : 'No replica responded, so this may overwrite a row.'
   return {
     title: `Write ${row.key}`,
-    says: typeof held === 'string' ? `It replaces: ${held}` : none,
+    says: typeof held === 'string' ? `This overwrites the current value: ${held}` : none,
     fields: [{ name: 'value', label: 'Value', value: '', isLong: true }],
-    done: 'It is written.',
+    done: 'Row written.',
     role: 'rows',
     previewed: false,
     request: ({ values: { value = '' } }) => ({
@@ -28,8 +28,8 @@ export function writeRow(row: DraftedRow, held: string | null | undefined): Draf
 export function deleteRow(row: DraftedRow, held: string): Draft {
   return {
     title: `Delete ${row.key}`,
-    says: `It is deleted on all replicas: ${held}`,
-    done: 'It is deleted.',
+    says: `This deletes the row from all replicas. Current value: ${held}`,
+    done: 'Row deleted.',
     role: 'rows',
     typed: row.key,
     previewed: false,

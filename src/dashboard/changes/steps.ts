@@ -25,7 +25,7 @@ export function mayForget(
 function draftOf([, ...words]: readonly string[], waiting: MovesAnswer): Draft | undefined {
   const [command = '', id] = words
   if (command === 'cancel') return cancelling(id, waiting)
-  return { 'cluster found': found, rebalance }[words.join(' ')]
+  return { 'cluster found': found, 'cluster bootstrap': found, rebalance }[words.join(' ')]
 }
 
 function cancelling(id: string | undefined, { moves, intents }: MovesAnswer): Draft | undefined {

@@ -83,5 +83,5 @@ export function isRefusal(error: unknown): error is ClientError {
 
 /** An error in a sentence. */
 export function sayFailure(error: unknown): string {
-  return isRefusal(error) ? `${error.message} ${error.next}` : 'Nobody answers.'
+  return isRefusal(error) ? `${error.message} ${error.next}` : 'Cannot reach the agent.'
 }

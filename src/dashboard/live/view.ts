@@ -24,6 +24,11 @@ export interface View {
   readonly access: v.InferOutput<AnswerShape<'GET /v1/access'>>
 }
 
+/** Whether any node reports a data size, which a cluster without a data store never does. */
+export function storesData({ status }: View): boolean {
+  return status.nodes.some(({ load }) => load !== null)
+}
+
 export async function fetchView(): Promise<View> {
   const asked = ask('GET /v1/cluster', {})
   const [cluster, status, doctor, moves, repair, self, traffic, rights] = await Promise.all([

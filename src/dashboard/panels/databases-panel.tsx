@@ -11,7 +11,7 @@ export function DatabasesPanel({ time }: { readonly time: number }) {
   return (
     <section aria-labelledby="databases-title" class="card">
       <h2 id="databases-title">Databases</h2>
-      <Table columns={['Database', 'Takes writes', 'Since', 'Before']}>
+      <Table columns={['Database', 'Primary', 'Changed', 'Previous primary']}>
         {answer.databases.map((story) => {
           const [last, before] = story.terms
           const name = databaseName(story)
@@ -20,11 +20,11 @@ export function DatabasesPanel({ time }: { readonly time: number }) {
           return (
             <tr key={name}>
               <th scope="row">{name}</th>
-              <td>{isPrimary ? last.primary : <strong class="grave">nobody</strong>}</td>
+              <td>{isPrimary ? last.primary : <strong class="grave">none</strong>}</td>
               <td>{last && agoIn(Date.parse(last.until ?? last.since), time)}</td>
               <td class="wraps">
                 {former &&
-                  `${former.primary}, which ${former.silentSince === null ? 'gave its place up' : 'fell silent'}`}
+                  `${former.primary} (${former.silentSince === null ? 'stepped down' : 'stopped responding'})`}
               </td>
             </tr>
           )

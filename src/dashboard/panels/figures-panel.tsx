@@ -1,43 +1,71 @@
-/** The figures of a healthy cluster: requests and how long they take, and what nodes send each other. */
+/** Tiles with the key figures. Those about ranges and requests appear only if they apply. */
 import { useRef } from 'preact/hooks'
 import { formatBytes } from '../../base/quantity.js'
-import type { View } from '../live/view.js'
-import { lasting, loadOf } from '../words.js'
+import { storesData, type View } from '../live/view.js'
+import { loadOf } from '../words.js'
 
 type Requests = View['traffic']['reads']
 
 export function FiguresPanel({ view }: { readonly view: View }) {
-  const { status, traffic, self } = view
+  const {
+    status,
+    traffic,
+    self,
+    cluster,
+    doctor: { ranges },
+  } = view
   const present = status.nodes.filter(({ state }) => state !== 'left')
   const up = present.filter(({ liveness }) => liveness === 'up').length
   const load = present.reduce((sum, node) => sum + (node.load ?? 0), 0)
   const gossip = useRate(traffic.bytes.gossip, view)
   const rows = useRate(traffic.bytes.rows, view)
-  const answered = `answered by ${self.name}`
+  const servesRequests = cluster.keyspaces.length > 0 && storesData(view)
   return (
     <dl class="figures">
       <Figure
         title="Nodes up"
         value={`${up} of ${present.length}`}
-        more={load === 0 ? '' : `${loadOf(load)} of data with all copies`}
+        more={load === 0 ? '' : `${loadOf(load)} on all replicas`}
       />
-      <Figure
-        title={`Reads ${answered}`}
-        value={perSecond(traffic.reads, traffic.slotSeconds)}
-        more={sayLatency(traffic.reads)}
-        counts={traffic.reads.counts}
-      />
-      <Figure
-        title={`Writes ${answered}`}
-        value={perSecond(traffic.writes, traffic.slotSeconds)}
-        more={sayLatency(traffic.writes)}
-        counts={traffic.writes.counts}
-      />
-      <Figure
-        title={`${self.name} and the others exchange`}
-        value={rows}
-        more={`gossip ${gossip}, up for ${lasting(self.uptime * 1000)}`}
-      />
+      {ranges && (
+        <>
+          <Figure
+            title="Under-replicated ranges"
+            value={`${ranges.underReplicated} of ${ranges.total}`}
+            more="with a replica down"
+            tone={ranges.underReplicated > 0 ? 'warn' : undefined}
+          />
+          <Figure
+            title="Unavailable ranges"
+            value={`${ranges.unavailable} of ${ranges.total}`}
+            more="without a quorum"
+            tone={ranges.unavailable > 0 ? 'grave' : undefined}
+          />
+        </>
+      )}
+      {servesRequests ? (
+        <>
+          <Figure
+            title={`Read requests (${self.name})`}
+            value={perSecond(traffic.reads, traffic.slotSeconds)}
+            more={sayLatency(traffic.reads)}
+            counts={traffic.reads.counts}
+          />
+          <Figure
+            title={`Write requests (${self.name})`}
+            value={perSecond(traffic.writes, traffic.slotSeconds)}
+            more={sayLatency(traffic.writes)}
+            counts={traffic.writes.counts}
+          />
+          <Figure
+            title={`Replication traffic (${self.name})`}
+            value={rows}
+            more={`plus ${gossip} of gossip`}
+          />
+        </>
+      ) : (
+        <Figure title={`Gossip traffic (${self.name})`} value={gossip} more="sent and received" />
+      )}
     </dl>
   )
 }
@@ -46,15 +74,16 @@ interface FigureProps {
   readonly title: string
   readonly value: string
   readonly more: string
+  readonly tone?: 'warn' | 'grave' | undefined
   /** Requests in each slot of the last ten minutes, oldest first. */
   readonly counts?: readonly number[]
 }
 
-function Figure({ title, value, more, counts }: FigureProps) {
+function Figure({ title, value, more, tone, counts }: FigureProps) {
   return (
     <div class="figure card">
       <dt>{title}</dt>
-      <dd class="value">{value}</dd>
+      <dd class={`value ${tone ?? ''}`}>{value}</dd>
       {counts !== undefined && (
         <dd>
           <Bars counts={counts} />
@@ -67,7 +96,7 @@ function Figure({ title, value, more, counts }: FigureProps) {
 
 /** Pixels. */
 const HEIGHT = 26
-const BAR = 1.5
+const BAR = 1.2
 
 function Bars({ counts }: { readonly counts: readonly number[] }) {
   const most = Math.max(1, ...counts)
@@ -88,7 +117,7 @@ function perSecond({ counts }: Requests, seconds: number): string {
 }
 
 function sayLatency({ medianMs, p99Ms }: Requests): string {
-  if (medianMs === null || p99Ms === null) return 'none in ten minutes'
+  if (medianMs === null || p99Ms === null) return 'none in 10 min'
   return `p50 ${millis(medianMs)}, p99 ${millis(p99Ms)}`
 }
 

@@ -1,9 +1,13 @@
-/** The state of the cluster in a sentence, what to do about it, and how many nodes may still fail. */
+/**
+ * The banner. It shows the most severe problem, its impact and one action. Further steps and other
+ * findings are collapsed, so that the node table stays on the first screen of a phone.
+ */
 import { headlineOf, neededText, reserveText, type Headline } from '../../cli/layout/headline.js'
 import { waitsOf } from '../../cli/layout/names.js'
 import { ChangeButton } from '../changes/operate.js'
 import { stepFor } from '../changes/steps.js'
 import { Said } from '../said.js'
+import { formatStepTexts, StepList } from '../step-list.js'
 import type { LiveState } from '../live/live.js'
 import type { View } from '../live/view.js'
 import { momentOf } from '../words.js'
@@ -14,55 +18,98 @@ interface HeadlinePanelProps {
 }
 
 export function HeadlinePanel({ known, view }: HeadlinePanelProps) {
-  const { doctor, status } = view
-  const { says, next, code, findings, tone } = stateOf(known, view)
+  const { says, impact, steps, code, findings, tone } = stateOf(known, view)
+  const [action, ...furtherSteps] = steps
   const [first] = findings
   const step = first && stepFor(first, view.moves)
-  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
-  const size = status.nodes.filter(({ state }) => state !== 'left').length
-  const rest = doctor.findings.filter((each) => !findings.includes(each))
+  const others = view.doctor.findings.filter((each) => !findings.includes(each))
   const style = { '--tone': `var(--${tone})`, '--tone-fill': `var(--${tone}-fill)` }
   return (
     <section class="headline card" aria-label="State" style={style}>
       <div role="status">
-        <h1>{says}</h1>
-        {next !== '' && (
-          <p class="next">
-            <Said text={next} />
+        <h1>
+          <Said text={says} />
+        </h1>
+        {impact !== '' && (
+          <p class="impact">
+            <Said text={impact} />
           </p>
         )}
-        {code !== '' && (
+        {action !== undefined && (
+          <p class="action">
+            <Said text={action} />
+          </p>
+        )}
+        {step !== undefined && (
           <p class="buttons">
-            {step !== undefined && <ChangeButton draft={step} />}
-            <Meaning code={code} />
+            <ChangeButton draft={step} />
           </p>
         )}
-        <p>
-          <Said text={reserveText(doctor, size)} /> <strong>{neededText(doctor, up)}</strong>
-        </p>
+        {tone === 'well' && <FaultTolerance view={view} />}
       </div>
-      <p class="agreement">{agreement(view)}</p>
-      {rest.length > 0 && (
+      {code !== '' && (
         <details>
-          <summary>{rest.length === 1 ? '1 more finding' : `${rest.length} more findings`}</summary>
-          <ul>
-            {rest.map(({ code, what, next: step }) => (
-              <li key={`${code ?? ''} ${what}`}>
-                {what}.{' '}
-                <span class="soft">
-                  <Said text={step} />
-                </span>{' '}
-                {code !== undefined && <Meaning code={code} />}
-              </li>
-            ))}
-          </ul>
+          <summary>{summarizeDetails(furtherSteps.length, others.length)}</summary>
+          <StepList steps={furtherSteps} start={2} />
+          <p>
+            <RunbookLink code={code} />
+          </p>
+          <FaultTolerance view={view} />
+          {others.length > 0 && <OtherFindings findings={others} shownSteps={steps} />}
         </details>
       )}
     </section>
   )
 }
 
-interface State extends Headline {
+function summarizeDetails(steps: number, findings: number): string {
+  const title = steps === 0 ? 'Details' : 'Further steps'
+  if (findings === 0) return title
+  return `${title} and ${findings} more ${findings === 1 ? 'finding' : 'findings'}`
+}
+
+/** How many more nodes may fail, which ones must keep running, and whether all agree on the ring. */
+function FaultTolerance({ view }: { readonly view: View }) {
+  const { doctor, status } = view
+  const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
+  const size = status.nodes.filter(({ state }) => state !== 'left').length
+  return (
+    <>
+      <p class="tolerance">
+        <Said text={`${reserveText(doctor, size)} ${neededText(doctor, up)}`} />
+      </p>
+      <p class="soft">{agreement(view)}</p>
+    </>
+  )
+}
+
+interface OtherFindingsProps extends Pick<Headline, 'findings'> {
+  /** The steps of the headline. Its consequences often have the same ones, which are not repeated. */
+  readonly shownSteps: readonly string[]
+}
+
+function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
+  return (
+    <ul aria-label="Other findings">
+      {findings.map((finding) => {
+        const { code, what } = finding
+        const steps = formatStepTexts(finding)
+        const isRepeated = steps.every((step) => shownSteps.includes(step))
+        return (
+          <li key={`${code ?? ''} ${what}`}>
+            <strong>
+              <Said text={`${what}.`} />
+            </strong>{' '}
+            {code !== undefined && <RunbookLink code={code} />}
+            {!isRepeated && <StepList steps={steps} />}
+          </li>
+        )
+      })}
+    </ul>
+  )
+}
+
+interface State extends Omit<Headline, 'next'> {
   readonly tone: 'well' | 'warn' | 'bad'
 }
 
@@ -74,22 +121,21 @@ export function stateOf(known: LiveState, view: View): State {
 }
 
 /** A link to the section of the runbook about a finding. It opens a new tab, so that this page stays. */
-function Meaning({ code }: { readonly code: string }) {
+function RunbookLink({ code }: { readonly code: string }) {
   return (
     <a href={`runbook#${code.replaceAll('.', '')}`} target="_blank" rel="noopener">
-      What to do about {code}
+      Runbook: {code}
     </a>
   )
 }
 
 /** The headline while the agent does not answer: what the page shows may be outdated. */
-function silence({ silentSince }: LiveState, { self }: View): Headline | undefined {
+function silence({ silentSince }: LiveState, { self }: View): Omit<Headline, 'next'> | undefined {
   if (silentSince === undefined) return undefined
   return {
-    says: `${self.name} has not answered since ${momentOf(silentSince, Date.now())}.`,
-    next: 'This page shows its last state. Ask another agent, above.',
-    impact: '',
-    steps: [],
+    says: `${self.name} has not responded since ${momentOf(silentSince, Date.now())}.`,
+    impact: 'This page shows the last known state, which may be outdated.',
+    steps: ['Check that the agent is running, or open the dashboard of another agent.'],
     code: '',
     grave: true,
     findings: [],
@@ -102,7 +148,7 @@ function agreement({ cluster, status }: View): string {
   const waits = waitsOf(status.waitingFor)
   const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', ')}.`
   if (epoch === null) return `No ring yet.${waiting}`
-  if (agreed) return `All agree on epoch ${epoch}.${waiting}`
-  const held = versions.map((each) => `${each.nodes.length} on epoch ${each.epoch}`).join(', ')
-  return `Not all agree: ${held}.${waiting}`
+  if (agreed) return `All live nodes are at ring epoch ${epoch}.${waiting}`
+  const held = versions.map((each) => `${each.nodes.length} at epoch ${each.epoch}`).join(', ')
+  return `Ring epochs differ: ${held}.${waiting}`
 }

@@ -1,5 +1,7 @@
-/** The locks that are held: by whom, since when, and how many wait. */
+/** The locks that are held: by whom, since when, and how many wait. Hidden until there is one. */
+import { useRef } from 'preact/hooks'
 import { useAnswer } from '../live/use-answer.js'
+import { Said } from '../said.js'
 import { agoIn } from '../words.js'
 import { Table } from '../table.js'
 
@@ -10,21 +12,29 @@ const SHOWN = 20
 export function LocksPanel({ time }: { readonly time: number }) {
   const { answer, refusal } = useAnswer('GET /v1/locks', {}, time)
   const { locks, next } = answer ?? { locks: [], next: null }
+  // Once shown, the panel stays, so that the page does not jump each time a lock changes hands.
+  const hasSeenLocks = useRef(false)
+  hasSeenLocks.current ||= locks.length > 0
+  if (!hasSeenLocks.current) return null
   const more = locks.length - SHOWN
   return (
     <section aria-labelledby="locks-title" class="card">
       <h2 id="locks-title">Locks</h2>
-      {refusal !== undefined && <p class="soft">{refusal.message}</p>}
-      {answer?.locks.length === 0 && <p class="soft">No lock is held.</p>}
+      {refusal !== undefined && (
+        <p class="soft">
+          <Said text={refusal.message} />
+        </p>
+      )}
+      {answer?.locks.length === 0 && <p class="soft">No locks are held.</p>}
       {locks.length > 0 && (
         <>
           <Table
             columns={[
               'Lock',
-              'Held by',
-              'Since',
-              ['Token', 'number wide'],
-              ['Waiting', 'number'],
+              'Holder',
+              'Acquired',
+              ['Fencing token', 'number wide'],
+              ['Waiters', 'number'],
               'Note',
             ]}
           >
@@ -41,7 +51,7 @@ export function LocksPanel({ time }: { readonly time: number }) {
           </Table>
           {more > 0 && (
             <p class="soft">
-              and {next === null ? more : `more than ${more}`} others: <code>murmur locks</code>
+              {next === null ? more : `Over ${more}`} more. List all with <code>murmur locks</code>.
             </p>
           )}
         </>

@@ -4,6 +4,7 @@ import type { MovesAnswer } from '../../client/change-answers.js'
 import { cancel } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import { agentTime } from '../live/api.js'
+import { Said } from '../said.js'
 import { momentOf } from '../words.js'
 
 type Move = MovesAnswer['moves'][number]
@@ -13,7 +14,7 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
   if (moves.length + intents.length + ended.length === 0) return null
   return (
     <section aria-labelledby="moves-title" class="card">
-      <h2 id="moves-title">Under way</h2>
+      <h2 id="moves-title">Ring changes</h2>
       <ul class="moves">
         {moves.map((move) => (
           <li key={move.id}>
@@ -32,16 +33,16 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
         {intents.map(({ id, what, stateSince, why }) => (
           <li key={id}>
             <p>
-              <strong>{what || id}</strong> waits: {why}.
+              <strong>{what || id}</strong> is pending: <Said text={why} />.
             </p>
             <span class="soft">{since(stateSince)}</span>
-            <ChangeButton draft={cancel(id, what)}>Take it back</ChangeButton>
+            <ChangeButton draft={cancel(id, what)}>Cancel</ChangeButton>
           </li>
         ))}
         {ended.map(({ id, why, at }) => (
           <li key={id}>
             <p class="soft">
-              Over: {why}. {since(at)}
+              Ended: <Said text={why} />. {since(at)}
             </p>
           </li>
         ))}
@@ -63,24 +64,23 @@ function doneOf({ stage, copies }: Move): number {
 }
 
 function sayEnd({ stage, copies }: Move): string {
-  if (stage === 'back') return 'it is being undone.'
-  if (stage !== 'prepare') return 'done in a few seconds; all copies are there.'
+  if (stage === 'back') return 'rolling back.'
+  if (stage !== 'prepare') return 'streaming is complete; finishing.'
   const left = copies.map(({ secondsLeft, fraction }) => (fraction === 1 ? 0 : secondsLeft))
   const known = left.filter((seconds) => seconds !== null)
-  if (left.length === 0 || known.length < left.length)
-    return 'the time is known once the first rows have arrived.'
+  if (left.length === 0 || known.length < left.length) return 'estimating the remaining time.'
   const most = Math.max(...known)
   const at = momentOf(agentTime() + most * 1000, agentTime()).slice(0, -3)
-  return `done in about ${formatSeconds(most + 1)}, at ${at}.`
+  return `about ${formatSeconds(most + 1)} remaining (until ${at}).`
 }
 
 function sayState({ copies, waitsFor }: Move): string {
   const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0)
   const left = copies.reduce((sum, copy) => sum + (copy.bytesLeft ?? 0), 0)
   const size =
-    copies.length === 0 ? '' : `${formatBytes(bytes)} copied, ${formatBytes(left)} left. `
+    copies.length === 0 ? '' : `${formatBytes(bytes)} streamed, ${formatBytes(left)} left. `
   const reasons = [...new Set(copies.flatMap((copy) => copy.waitsFor))]
-  if (reasons.length > 0) return `${size}Waits for ${reasons.join('; ')}.`
+  if (reasons.length > 0) return `${size}Waiting for ${reasons.join('; ')}.`
   // A copy that goes on is what a movement usually waits for.
-  return copies.length > 0 || waitsFor === null ? size : `${waitsFor.replace(/^waits/, 'Waits')}.`
+  return copies.length > 0 || waitsFor === null ? size : `Status: ${waitsFor}.`
 }

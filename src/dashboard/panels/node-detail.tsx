@@ -6,10 +6,10 @@ import { duration } from '../../cli/layout/time.js'
 import { decommission, forget, remove, replace, stop, type Draft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import { mayForget } from '../changes/steps.js'
-import { Said } from '../said.js'
+import { formatStepTexts, StepList } from '../step-list.js'
 import type { NodeOfView, View } from '../live/view.js'
 import { useAnswer } from '../live/use-answer.js'
-import { momentOf } from '../words.js'
+import { describeBuild, momentOf } from '../words.js'
 
 interface NodeDetailProps {
   readonly node: NodeOfView
@@ -31,17 +31,13 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         <p key={absence.from}>{sayAbsence(name, absence, view.time)}</p>
       ))}
       {story !== undefined && story.since !== null && absences.length === 0 && (
-        <p>{`${name} has not been away since ${sayFrom(story.evidence, view)}.`}</p>
+        <p>{`${name} has been up since ${sayFrom(story.evidence, view)}.`}</p>
       )}
-      {story?.next && (
-        <p>
-          <Said text={story.next} />
-        </p>
-      )}
+      {story !== undefined && <StepList steps={formatStepTexts(story)} />}
       {needed !== undefined && (
-        <p>It must not stop now: {needed.reasons.map(({ what }) => what).join('; ')}.</p>
+        <p>Do not stop it now: {needed.reasons.map(({ what }) => what).join('; ')}.</p>
       )}
-      <ol class="story" aria-label={`What ${view.self.name} knows of ${name}`}>
+      <ol class="story" aria-label={`History of ${name}, as seen by ${view.self.name}`}>
         {(story?.evidence ?? []).map((line) => (
           <li key={`${line.time} ${line.kind} ${line.by ?? ''}`} class={line.kind}>
             <time>{momentOf(line.time, view.time)}</time> <strong>{line.kind}</strong> {line.detail}
@@ -50,9 +46,9 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         ))}
       </ol>
       <p class="soft">
-        {address}, host id {hostId}, {tokens} tokens, generation {generation}
+        {address}, {describeBuild(node)}, host ID {hostId}, {tokens} tokens, generation {generation}
         {held !== undefined && `, epoch ${held.epoch}`}
-        {phi !== null && `, phi ${phiText(phi)} now`}
+        {phi !== null && `, current phi ${phiText(phi)}`}
       </p>
       <p class="buttons">
         {changesOf(node, view).map((draft) => (
@@ -89,6 +85,6 @@ function sayFrom(evidence: readonly EvidenceLine[], { self, time }: View): strin
 
 function sayAbsence(name: string, { from, to, why }: TimeAway, now: number): string {
   const since = momentOf(from, now)
-  if (to === null) return `${name} has been away since ${since}: ${why}.`
-  return `${name} was away from ${since} to ${momentOf(to, now)}, for ${duration(to - from)}: ${why}.`
+  if (to === null) return `${name} has been unavailable since ${since}. Cause: ${why}.`
+  return `${name} was unavailable from ${since} to ${momentOf(to, now)}, for ${duration(to - from)}. Cause: ${why}.`
 }

@@ -1,10 +1,10 @@
 /** All nodes by datacenter and rack: the state of each and since when, its data, and whether it may stop. */
 import { useState } from 'preact/hooks'
-import { lasting, loadOf, shareOf } from '../words.js'
-import type { NodeOfView, View } from '../live/view.js'
+import { describeBuild, lasting, loadOf, shareOf } from '../words.js'
+import { storesData, type NodeOfView, type View } from '../live/view.js'
 import { racksOf, type Rack } from '../ring/seats.js'
 import { NodeDetail } from './node-detail.js'
-import { Table } from '../table.js'
+import { Table, type TableColumn } from '../table.js'
 
 interface NodesPanelProps {
   readonly view: View
@@ -14,6 +14,21 @@ interface NodesPanelProps {
 
 /** With more nodes than this a rack is one line. Below it are only nodes with a problem, until it is opened. */
 const MANY = 60
+
+/** Phones hide the columns of class `wide`; the details of a node repeat their content. */
+function listColumns(view: View): TableColumn[] {
+  // With a keyspace, the view has the effective ownership for the first one, as in nodetool.
+  const owns = view.cluster.keyspaces.length > 0 ? 'Owns (effective)' : 'Owns'
+  return [
+    'Node',
+    'State',
+    ['Address', 'wide'],
+    ['Version', 'wide'],
+    ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
+    [owns, 'number'],
+    'Can stop',
+  ]
+}
 
 export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
   const [typed, setSought] = useState('')
@@ -35,7 +50,7 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
         />
       )}
       <Table
-        columns={['Node', 'State', ['Data', 'number wide'], ['Owns', 'number'], 'Can stop']}
+        columns={listColumns(view)}
         groups={racks.map((rack) => (
           <RackRows
             key={`${rack.dc} ${rack.rack}`}
@@ -70,11 +85,11 @@ function RackRows({ sought, isNamed, isLong, ...rest }: RackRowsProps) {
   return (
     <tbody>
       {isLong ? (
-        <RackSummary {...{ rack, needed, isOpen }} onToggle={() => setOpen(!isOpen)} />
+        <RackSummary {...{ rack, view, needed, isOpen }} onToggle={() => setOpen(!isOpen)} />
       ) : (
         isNamed && (
           <tr class="rack">
-            <th scope="rowgroup" colSpan={5}>
+            <th scope="rowgroup" colSpan={listColumns(view).length}>
               {nameOf(rack)} <span class="soft">{sayUp(rack)}</span>
             </th>
           </tr>
@@ -92,12 +107,12 @@ function RackRows({ sought, isNamed, isLong, ...rest }: RackRowsProps) {
   )
 }
 
-interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'needed'> {
+interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'view' | 'needed'> {
   readonly isOpen: boolean
   readonly onToggle: () => void
 }
 
-function RackSummary({ rack, needed, isOpen, onToggle }: RackSummaryProps) {
+function RackSummary({ rack, view, needed, isOpen, onToggle }: RackSummaryProps) {
   const { nodes } = rack
   const free = nodes.filter(({ hostId, liveness }) => liveness !== 'down' && !needed.has(hostId))
   return (
@@ -108,7 +123,13 @@ function RackSummary({ rack, needed, isOpen, onToggle }: RackSummaryProps) {
         </button>
       </th>
       <td>{sayUp(rack)}</td>
-      <td class="number wide">{loadOf(sum(nodes.map(({ load }) => load)))}</td>
+      <td class="wide" />
+      <td class="wide">
+        {[...new Set(nodes.map((node) => formatVersion(node, view)))].join(', ')}
+      </td>
+      {storesData(view) && (
+        <td class="number wide">{loadOf(sum(nodes.map(({ load }) => load)))}</td>
+      )}
       <td class="number">{shareOf(sum(nodes.map(({ owns }) => owns)))}</td>
       <td>{free.length === nodes.length ? 'yes' : `${free.length} of ${nodes.length}`}</td>
     </tr>
@@ -119,6 +140,16 @@ function RackSummary({ rack, needed, isOpen, onToggle }: RackSummaryProps) {
 function sum(all: readonly (number | null)[]): number | null {
   const known = all.filter((each) => each !== null)
   return known.length === 0 ? null : known.reduce((a, b) => a + b, 0)
+}
+
+/** Adds the commit if another build of the same version runs in the cluster. */
+function formatVersion({ build }: NodeOfView, { cluster }: View): string {
+  if (!build) return 'unknown'
+  const { version, commit } = build
+  const isAmbiguous = cluster.builds?.some(
+    (group) => group.build?.version === version && group.build.commit !== commit,
+  )
+  return isAmbiguous === true && commit !== null ? `${version} (${commit})` : version
 }
 
 function nameOf({ dc, rack }: Rack): string {
@@ -139,7 +170,7 @@ interface NodeRowProps {
 }
 
 function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
-  const { hostId, name, liveness, state, since, load, owns } = node
+  const { hostId, name, liveness, state, since, load, owns, address } = node
   const stops = liveness === 'down' ? '' : isNeeded ? 'no' : 'yes'
   const stateText = state === 'normal' ? liveness : `${liveness}, ${state}`
   const when = since ? `for ${lasting(view.time - Date.parse(since))}` : ''
@@ -163,13 +194,17 @@ function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
           </span>{' '}
           <span class="soft">{when}</span>
         </td>
-        <td class="number wide">{loadOf(load)}</td>
+        <td class="wide">{address}</td>
+        <td class="wide" title={describeBuild(node)}>
+          {formatVersion(node, view)}
+        </td>
+        {storesData(view) && <td class="number wide">{loadOf(load)}</td>}
         <td class="number">{shareOf(owns)}</td>
         <td class={stops === 'no' ? 'warn' : ''}>{stops}</td>
       </tr>
       {isChosen && (
         <tr class="chosen">
-          <td colSpan={5}>
+          <td colSpan={listColumns(view).length}>
             <NodeDetail node={node} view={view} />
           </td>
         </tr>

@@ -26,9 +26,20 @@ export function ServicesPanel({ time }: { readonly time: number }) {
     <section aria-labelledby="services-title" class="card">
       <h2 id="services-title">Services</h2>
       <p class="soft">
-        {up.length === all.length ? 'All are up.' : `${up.length} of ${all.length} are up.`}
+        {up.length === all.length
+          ? 'All instances are up.'
+          : `${up.length} of ${all.length} instances are up.`}
       </p>
-      <Table columns={['Service', 'State', ['Address', 'wide'], 'Node', ['Tags', 'wide'], 'Why']}>
+      <Table
+        columns={[
+          'Service',
+          'State',
+          ['Address', 'wide'],
+          'Node',
+          ['Tags', 'wide'],
+          'Check output',
+        ]}
+      >
         {all.slice(0, SHOWN).map(({ name, id, hostId, state, address, node, tags, words }) => (
           <tr key={`${hostId} ${id}`}>
             <th scope="row">{name}</th>
@@ -42,7 +53,7 @@ export function ServicesPanel({ time }: { readonly time: number }) {
       </Table>
       {all.length > SHOWN && (
         <p class="soft">
-          and {all.length - SHOWN} others: <code>murmur services</code>
+          {all.length - SHOWN} more. List all with <code>murmur services</code>.
         </p>
       )}
     </section>

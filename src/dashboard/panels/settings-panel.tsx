@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks'
 import { configure, upgrade } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import { useAnswer } from '../live/use-answer.js'
+import { Said } from '../said.js'
 import { Table } from '../table.js'
 
 /** @param epoch of the ring: settings change only with a new epoch */
@@ -11,19 +12,21 @@ export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
   const { answer: config } = useAnswer('GET /v1/config', isOpen ? {} : undefined, epoch)
   return (
     <details class="card" onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>Settings of the cluster</summary>
+      <summary>Cluster settings</summary>
       {config !== undefined && (
         <>
-          <Table columns={['Setting', 'Value', 'What for', '']} look="settings">
+          <Table columns={['Setting', 'Value', 'Description', '']} look="settings">
             {config.settings.map(({ name, value, default: usual, values, why }) => (
               <tr key={name}>
                 <th scope="row">{name}</th>
                 <td>
                   {String(value)}{' '}
-                  {value !== usual && usual !== '' && <span class="soft">not {String(usual)}</span>}
+                  {value !== usual && usual !== '' && (
+                    <span class="soft">(default: {String(usual)})</span>
+                  )}
                 </td>
                 <td class="words">
-                  {why} <span class="soft">({values})</span>
+                  <Said text={why} /> <span class="soft">({values})</span>
                 </td>
                 <td>
                   {epoch !== null && (

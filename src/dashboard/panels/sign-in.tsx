@@ -17,9 +17,9 @@ export function SignIn({ refusal, onSignedIn }: SignInProps) {
     <main class="sign-in card">
       <h1>
         {isFirst
-          ? `${agent} asks for a token.`
+          ? `${agent} requires an API token.`
           : isUnknown
-            ? `${agent} does not know the token.`
+            ? `${agent} does not recognize this token.`
             : refusal.message}
       </h1>
       <form
@@ -30,7 +30,7 @@ export function SignIn({ refusal, onSignedIn }: SignInProps) {
         }}
       >
         <label>
-          Token{' '}
+          API token{' '}
           <input
             type="password"
             name="token"
@@ -43,8 +43,9 @@ export function SignIn({ refusal, onSignedIn }: SignInProps) {
         <button type="submit">Sign in</button>
       </form>
       <p class="soft">
-        <code>murmur access new</code> makes one. With the role <code>read</code> you see all;
-        changes need <code>operate</code>. It is forgotten when you close this tab.
+        Create a token with <code>murmur access new</code>. Viewing requires the role{' '}
+        <code>read</code>, and changes require <code>operate</code>. The browser keeps the token
+        until you close this tab.
       </p>
     </main>
   )

@@ -37,13 +37,13 @@ export function TopLine({ known, view, onSigned }: TopLineProps) {
         </svg>
         <strong>{status.cluster}</strong>
         <span class="soft">
-          as {self.name} sees it
-          {known.silentSince === undefined ? ' now' : ` at ${momentOf(view.time, agentTime())}`}
+          as seen by {self.name}
+          {known.silentSince === undefined ? '' : ` at ${momentOf(view.time, agentTime())}`}
         </span>
       </p>
       {others.length > 0 && (
         <details class="others">
-          <summary>Ask another</summary>
+          <summary>Other agents</summary>
           <ul class="card">
             {others.map(({ url, name, liveness }) => (
               <li key={url}>
@@ -57,7 +57,7 @@ export function TopLine({ known, view, onSigned }: TopLineProps) {
       {access.name !== null && (
         <p class="who">
           {access.name}
-          {access.roles.includes('operate') ? '' : ', may read'}
+          {access.roles.includes('operate') ? '' : ' (cannot change the cluster)'}
           {hasToken() && (
             <button type="button" class="plain" onClick={signOut}>
               Sign out

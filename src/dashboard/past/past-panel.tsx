@@ -51,9 +51,9 @@ export function PastPanel({ moments, nodes, at, now, onMove }: PastPanelProps) {
   return (
     <section aria-labelledby="past-title" class="card">
       <div class="past-title">
-        <h2 id="past-title">What happened</h2>
+        <h2 id="past-title">Events</h2>
         <label>
-          in{' '}
+          Show{' '}
           <select
             value={String(line.span)}
             onChange={(event) => setSpan(Number(event.currentTarget.value))}
@@ -71,7 +71,7 @@ export function PastPanel({ moments, nodes, at, now, onMove }: PastPanelProps) {
           <Lanes {...{ moments, nodes, line, now }} at={at?.time ?? now} />
           <input
             type="range"
-            aria-label="Go back to an earlier moment"
+            aria-label="Show the ring at an earlier time"
             aria-valuetext={at === undefined ? 'now' : momentOf(at.time, now)}
             min={0}
             max={1}

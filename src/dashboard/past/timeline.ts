@@ -8,11 +8,11 @@ const HOUR = 60 * MINUTE
 const DAY = 24 * HOUR
 
 export const SPANS = [
-  { name: 'ten minutes', millis: 10 * MINUTE },
-  { name: 'an hour', millis: HOUR },
-  { name: 'a day', millis: DAY },
-  { name: 'a week', millis: 7 * DAY },
-  { name: 'all that is known', millis: Infinity },
+  { name: 'last 10 minutes', millis: 10 * MINUTE },
+  { name: 'last hour', millis: HOUR },
+  { name: 'last day', millis: DAY },
+  { name: 'last week', millis: 7 * DAY },
+  { name: 'all', millis: Infinity },
 ] as const
 
 export interface Timeline {

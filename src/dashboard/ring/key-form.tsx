@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { EndpointsAnswer } from '../../client/answers.js'
 import { sayFailure } from '../live/api.js'
 import { useAnswer } from '../live/use-answer.js'
+import { Said } from '../said.js'
 import { RowVersions } from './row-versions.js'
 
 interface KeyFormProps {
@@ -60,8 +61,8 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
         )}
         <button type="submit">Find</button>
         <output>
-          {found && `${sought} is on ${found.endpoints.map(sayEndpoint).join(', ')}.`}
-          {!isLate && refusal && sayFailure(refusal)}
+          {found && `Replicas of ${sought}: ${found.endpoints.map(sayEndpoint).join(', ')}.`}
+          {!isLate && refusal && <Said text={sayFailure(refusal)} />}
         </output>
       </form>
       {found !== undefined && keyspaces.includes(keyspace) && <RowVersions row={row} time={time} />}

@@ -1,14 +1,16 @@
 /** The picture of the ring for a keyspace, with a form for keys, and a caption for the range under the pointer. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { EndpointsAnswer, RangesAnswer } from '../../client/answers.js'
-import { rebalance } from '../changes/draft.js'
+import { createKeyspace, rebalance } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
 import type { View } from '../live/view.js'
 import { sayFailure } from '../live/api.js'
 import { useAnswer } from '../live/use-answer.js'
+import { showsKeyspaces } from '../panels/copies-panel.js'
 import { nodesAt, type PastMoment } from '../past/moments.js'
 import { momentOf } from '../words.js'
 import { KeyForm } from './key-form.js'
+import { RingLegend } from './ring-legend.js'
 import { RingPicture } from './ring-picture.js'
 import { spanAt, spansOf, turnOfToken, type RingArc } from './spans.js'
 
@@ -77,8 +79,10 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
       <p class="caption">
         {past !== undefined && (
           <strong>
-            As it was at {momentOf(past.time, view.time)},{' '}
-            {past.epoch === 0 ? 'before there was a ring' : `epoch ${past.epoch ?? cluster.epoch}`}
+            Showing the ring at {momentOf(past.time, view.time)},{' '}
+            {past.epoch === 0
+              ? 'before it was bootstrapped'
+              : `epoch ${past.epoch ?? cluster.epoch}`}
             .{' '}
           </strong>
         )}
@@ -87,7 +91,13 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
           ? sayFailure(refusal)
           : caption(view, ranges, span)}
       </p>
-      <p class="buttons">{cluster.epoch !== null && <ChangeButton draft={rebalance} />}</p>
+      <RingLegend showsRanges={ranges?.replicationFrom === 'record'} />
+      {cluster.epoch !== null && (
+        <p class="buttons">
+          <ChangeButton draft={rebalance} />
+          {!showsKeyspaces(view) && <ChangeButton draft={createKeyspace(status.nodes)} />}
+        </p>
+      )}
     </section>
   )
 }
@@ -100,8 +110,8 @@ function caption(view: View, ranges: RangesAnswer | undefined, span?: RingArc): 
   if (span !== undefined)
     return `(${span.range.join(', ')}]: ${span.replicas.map(nameOf).join(', ')}`
   const { length } = ranges.ranges
-  if (ranges.replicationFrom !== 'record') return `${length} ranges, and no keyspace yet.`
-  return `${ranges.keyspace}: ${length} ranges, ${ranges.replication}.`
+  if (ranges.replicationFrom !== 'record') return `${length} token ranges, no keyspaces.`
+  return `${ranges.keyspace}: ${length} token ranges, ${ranges.replication}.`
 }
 
 /** The width of an element, for the picture inside it. */

@@ -228,6 +228,6 @@ function sayRing(nodes: readonly DrawnNode[], spans: readonly RingArc[]): string
   return [
     `Ring of ${there.length} nodes and ${spans.length} ranges`,
     ...(down.length === 0 ? [] : [`${down.join(', ')} down`]),
-    ...(lacking === 0 ? [] : [`${lacking} ranges lack a copy`]),
+    ...(lacking === 0 ? [] : [`${lacking} ranges under-replicated`]),
   ].join('; ')
 }

@@ -30,7 +30,7 @@ export function RowVersions({ row, time }: RowVersionsProps) {
   const isSilent = found.replicas.every(({ why }) => why !== null)
   return (
     <div class="row">
-      <Table columns={['Replicas', 'Have', 'Value']}>
+      <Table columns={['Replicas', 'Version', 'Value']}>
         {[...versions].map(([key, replicas]) => (
           <Version key={key} replicas={replicas} time={time} />
         ))}
@@ -58,7 +58,7 @@ function Version({ replicas, time }: VersionProps) {
       <th scope="row">{replicas.map(({ name }) => name).join(', ')}</th>
       <td class={first.newest ? '' : 'warn'}>
         {sayVersion(first)}
-        {written !== null && `, of ${momentOf(written, time)}`}
+        {written !== null && `, written ${momentOf(written, time)}`}
       </td>
       <td class="words">{valueOf(first)}</td>
     </tr>

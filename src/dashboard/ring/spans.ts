@@ -21,7 +21,9 @@ export function turnOfToken(token: string): number {
 
 /** The spans of an answer. @param answer undefined before it came */
 export function spansOf(answer: RangesAnswer | undefined, nodes: readonly DrawnNode[]): RingArc[] {
-  const away = nodes.filter(({ liveness }) => liveness === 'down')
+  // Without a keyspace the replicas are hypothetical, so no range is under-replicated.
+  const hasKeyspace = answer?.replicationFrom === 'record'
+  const away = hasKeyspace ? nodes.filter(({ liveness }) => liveness === 'down') : []
   const down = new Set(away.map(({ hostId }) => hostId))
   return (answer?.ranges ?? []).map(({ range, replicas }) => {
     const [from, right] = [turnOfToken(range[0]), turnOfToken(range[1])]

@@ -69,6 +69,15 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   const press = (name: string | RegExp, on = page): Promise<void> =>
     on.getByRole('button', { name, exact: true }).click()
 
+  /** Waits until the last column of the node table has this answer for so many nodes. */
+  const canStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
+    on
+      .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })
+      .nth(count - 1)
+      .waitFor()
+  const showsFigure = (title: string, value: RegExp): Promise<void> =>
+    page.locator('.figure', { hasText: title }).locator('.value', { hasText: value }).waitFor()
+
   /** A key that a node keeps. */
   async function keyOn(node: string): Promise<string> {
     for (let i = 0; ; i++) {
@@ -78,11 +87,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   }
 
   test('says that all is well and what may fail, and asks nobody but its agent', async () => {
-    await says('You can lose one more node, whichever it is.')
-    await says(/^Any node may be restarted now\./)
+    await canStop(page, 'yes', 5)
+    await showsFigure('Under-replicated ranges', /^0 of 80$/)
+    expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
+    await page.getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \d+\.\d+\.\d+ / }).waitFor()
     await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
     await press('Find')
-    await says(/^user:17 is on n\d, n\d, n\d\.$/)
+    await says(/^Replicas of user:17: n\d, n\d, n\d\.$/)
     const origin = new URL(cluster.url('n1')).origin
     expect(asked.length).toBeGreaterThan(5)
     expect(asked.filter((url) => !url.startsWith(origin) && !url.startsWith('data:'))).toEqual([])
@@ -95,12 +106,12 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
     await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
     // What happened is said in words, not in the codes of the log.
-    await page.locator('.events').getByText('The ring has changed').first().waitFor()
+    await page.locator('.events').getByText('Ring changed').first().waitFor()
   })
 
   test('writes a row, and shows which replica has which version', async () => {
     const versions = (pattern: RegExp) => page.getByRole('row', { name: pattern })
-    await versions(/^n\d, n\d, n\d nothing$/).waitFor()
+    await versions(/^n\d, n\d, n\d \D+$/).waitFor()
     await press('Write user:17')
     const dialog = page.getByRole('dialog')
     await dialog.getByLabel('Value').fill('Ada')
@@ -111,9 +122,9 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     // A key that is hit while it is under way does not cost its answer.
     await dialog.getByLabel('Value').press('m')
     await (await put.promise).continue()
-    await says('It is written.')
+    await says('Row written.')
     await press('Close')
-    await versions(/^n\d, n\d, n\d the newest, of [\d:]+ Ada$/).waitFor()
+    await versions(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
     // What others write is shown too.
     await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
     await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
@@ -126,9 +137,9 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
     await cluster.ask('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
     const own = await open(cluster.url('n1'))
-    await own.getByText('Settings of the cluster').click()
+    await own.getByText('Cluster settings').click()
     await own.getByRole('rowheader', { name: 'app.flags' }).waitFor()
-    expect(await own.getByText(/^not\s*$/).count()).toBe(0)
+    expect(await own.getByText(/^\(default: \)$/).count()).toBe(0)
     await press('Set app.flags', own)
     const dialog = own.getByRole('dialog')
     const field = dialog.getByRole('textbox')
@@ -172,7 +183,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
       (await stream).fulfill({ body: '' }),
     ])
     await held[0]?.continue()
-    await says('You can lose one more node', own)
+    await canStop(own, 'yes', 5)
     await own.clock.runFor(500)
     await until(() => held.length === 2)
     await own.close()
@@ -202,9 +213,9 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const node = await own.locator('tr.up').first().textContent()
     await own.close()
     expect([outcome, node, said, since]).toEqual([
-      expect.stringContaining('may have been made'),
+      expect.stringContaining('may have been applied'),
       expect.stringMatching(/for \d+ (s|min)/),
-      expect.stringMatching(/^No replica answers/),
+      expect.stringMatching(/^No replica responded/),
       expect.stringMatching(/^Since 2020-03-1/),
     ])
   })
@@ -230,13 +241,14 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const own = await browser.newPage()
     await own.clock.install()
     await own.goto(cluster.url('n1'))
-    await until(async () => (await own.title()).startsWith('All is well'), 'the state in the tab')
+    const heading = known(await own.getByRole('heading', { level: 1 }).textContent(), 'a heading')
+    await until(async () => (await own.title()).startsWith(heading), 'the state in the tab')
     // What a browser says of a tab behind another one.
     await own.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
       document.dispatchEvent(new Event('visibilitychange'))`)
     await own.route(/v1\//, (route) => route.abort())
     await own.clock.runFor(31_000)
-    const isSilent = async () => (await own.title()).startsWith('n1 has not answered since')
+    const isSilent = async () => (await own.title()).startsWith('n1 has not responded since')
     await until(isSilent, 'the silence of the agent in the tab')
     await own.close()
   })
@@ -275,7 +287,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await dialog.getByLabel('To confirm').fill('user:17')
     await page.keyboard.press('Enter')
     await page.keyboard.press('Enter')
-    await dialog.getByText('It is deleted.').waitFor()
+    await dialog.getByText('Row deleted.').waitFor()
     await press('Close')
     expect(sent).toEqual(['DELETE '])
     await page.unroute('**/v1/**', hold)
@@ -287,22 +299,33 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await press('Find')
     await cluster.ask('local', 'kill', 'n3')
     await page.getByRole('heading', { name: 'n3 is down.' }).waitFor()
-    await says(new RegExp(`^${key} is on .*n3 \\(down\\)`))
-    await says(/^Start n3 again: .*--replace n3 .*murmur remove n3:/)
+    await says(new RegExp(`^Replicas of ${key}: .*n3 \\(down\\)`))
+    await showsFigure('Under-replicated ranges', /^[1-9]\d* of 80$/)
+    await showsFigure('Unavailable ranges', /^0 of 80$/)
+    // The banner shows the impact and the harmless step. Destructive steps stay collapsed.
+    const banner = page.getByRole('region', { name: 'State' })
+    expect(await banner.locator('.impact').textContent()).toContain('QUORUM')
+    expect(await banner.locator('.action').textContent()).toContain('n3')
+    expect(await banner.innerText()).not.toMatch(/--replace|murmur remove/)
+    await banner.locator('summary').click()
+    await banner.locator('code', { hasText: '--replace n3' }).waitFor()
+    await banner.locator('code', { hasText: 'murmur remove n3' }).waitFor()
+    const phone = await open(cluster.url('n1'), PHONE)
+    const nodes = await phone.getByRole('heading', { name: 'Nodes' }).boundingBox()
+    expect(nodes?.y).toBeLessThan(PHONE.viewport.height / 2)
+    await phone.close()
     const removal = page.getByRole('button', { name: /^Remove/ })
     expect(await removal.count()).toBe(0)
     await press('n3')
     // Every range has a majority: whoever looks at the node itself may remove it.
     await removal.waitFor()
     await press('n3')
-    await says(
-      /^Do not restart any node now: \d+ of \d+ ranges of keyspace shop would have no majority/,
-    )
+    await canStop(page, 'no', 4)
     await cluster.murmur('local', 'restart', 'n3')
-    await says(/^Any node may be restarted now\./)
-    await says(new RegExp(`^${key} is on n\\d, n\\d, n\\d\\.$`))
+    await canStop(page, 'yes', 5)
+    await says(new RegExp(`^Replicas of ${key}: n\\d, n\\d, n\\d\\.$`))
     await press('n3')
-    await says(/^n3 was away from [\d:]+ to [\d:]+, for .*: its process ended/)
+    await says(/^n3 was unavailable from [\d:]+ to [\d:]+, for .*: .*process/)
     await press('n3')
   })
 
@@ -334,7 +357,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await dialog.getByText('murmur decommission n5').waitFor()
     await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
     await dialog.getByRole('button', { name: 'Decommission n5' }).click()
-    await says(/done in |the time is known once/)
+    await says(/remaining|streaming is complete/)
     await press('Close')
     await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
   })
@@ -348,7 +371,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
       await page.locator('[aria-busy=false] > [role=img]').waitFor()
       return (await picture.count()) === 1
     })
-    await says(/As it was at [\d:]+, epoch \d+\./)
+    await says(/Showing the ring at [\d:]+, epoch \d+\./)
     await page.keyboard.press('End')
     await picture.waitFor({ state: 'detached' })
   })
@@ -367,7 +390,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await tell(1, { event: 'agent.ready' })
     await own.getByRole('slider').press('Home')
     await tell(2, { event: 'ring.changed', epoch: 2 })
-    await says(/As it was at [\d:]+, epoch 1\./, own)
+    await says(/Showing the ring at [\d:]+, epoch 1\./, own)
     await own.close()
   })
 
@@ -392,7 +415,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   ])('is clean and fits %s', async (_, look) => {
     const other = await open(cluster.url('n2'), look)
     await press('n1', other)
-    await says('n1 has not been away since n2 first saw it.', other)
+    await says('n1 has been up since n2 first saw it.', other)
     await other.evaluate(axe)
     const found = await other.evaluate(`axe.run().then(({ violations }) =>
       violations.map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join()))`)
@@ -402,17 +425,17 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   })
 
   test('of an agent that is cut off says so, and of one that is dead whom to ask', async () => {
-    await page.getByText('Ask another').click()
+    await page.getByText('Other agents').click()
     const others = page.getByRole('banner').getByRole('link')
     expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
     for (const name of ['n2', 'n3', 'n4']) await cluster.ask('local', 'kill', name)
-    await page.getByRole('heading', { name: /no majority|cannot change/ }).waitFor()
-    await says(/^You cannot lose another node now/)
+    await showsFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
+    await canStop(page, 'no', 1)
     await press('n3')
-    await says(/^n3 has been away since/)
+    await says(/^n3 has been unavailable since/)
     expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)
     await cluster.ask('local', 'kill', 'n1')
-    await page.getByRole('heading', { name: /^n1 has not answered since/ }).waitFor()
+    await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
   })
 
   test('shows 300 nodes by rack, and by name those that are away', async () => {
@@ -452,11 +475,11 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
       await other.getByLabel('Token').fill(token)
       await press('Sign in', other)
     }
-    await says('asks for a token.', other)
+    await says('requires an API token.', other)
     const waiting = await browser.newPage()
     await waiting.clock.install()
     await waiting.goto(`http://${agent.api}/`)
-    await says('asks for a token.', waiting)
+    await says('requires an API token.', waiting)
     let requests = 0
     waiting.on('request', () => requests++)
     await waiting.clock.runFor(20_000)
@@ -465,15 +488,18 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await waiting.close()
     // As it may come from a chat: no header can hold the last character.
     await signIn('wrong\u200b')
-    await says(/does not know the token/, other)
+    await says(/does not recognize/, other)
     await signIn(reader.token)
-    await says('ann, may read', other)
+    await says(/^ann \(/, other)
     const rebalance = other.getByRole('button', { name: 'Rebalance the ring' })
     expect(await rebalance.count()).toBe(0)
     await press('Sign out', other)
     await until(async () => (await other.title()).startsWith('Sign in'))
     await signIn(operator.token)
     await rebalance.waitFor()
+    // This cluster has no data store, keyspaces or locks, so the page leaves them out.
+    const titles = await other.locator('h2, dt').allTextContents()
+    expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
     await until(async () => !(await other.title()).startsWith('Sign in'))
     await other.close()
     await agent.stop('now')

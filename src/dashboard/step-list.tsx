@@ -1,0 +1,27 @@
+/** The steps of a finding as a numbered list. */
+import { renderMessage } from '../base/message.js'
+import { getStepMessages, type ReceivedAdvice } from '../cli/layout/advice.js'
+import { Said } from './said.js'
+
+export function formatStepTexts(advice: ReceivedAdvice): string[] {
+  return getStepMessages(advice).map((step) => renderMessage(step))
+}
+
+interface StepListProps {
+  readonly steps: readonly string[]
+  /** The number of the first step. */
+  readonly start?: number
+}
+
+export function StepList({ steps, start = 1 }: StepListProps) {
+  if (steps.length === 0) return null
+  return (
+    <ol class="steps" start={start}>
+      {steps.map((text) => (
+        <li key={text}>
+          <Said text={text} />
+        </li>
+      ))}
+    </ol>
+  )
+}
