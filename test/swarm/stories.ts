@@ -16,6 +16,9 @@ const FEW = 9
 /** A node has been dead for an hour when the faults begin. */
 export const beginsLate: Story = ({ past }) => past?.death !== undefined
 
+/** The automatic policies must cope without an operator. */
+export const isUnattended: Story = ({ policies }) => policies !== undefined
+
 /** Users have made nearly as many settings as a record takes. */
 export const hasFullSettings: Story = ({ past }) => past?.settings !== undefined
 
