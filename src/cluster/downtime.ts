@@ -98,10 +98,8 @@ export class Downtime {
 
   /** For how long a member was observed to be absent, for any reason; undefined if it is present. */
   absentFor(hostId: HostId, now: Millis): Millis | undefined {
-    const entry = this.members.member(hostId)
-    if (entry !== undefined && isPresent(entry.state)) return undefined
-    const since = this.unmetSince.get(hostId) ?? entry?.since ?? this.observedFrom
-    const from = Math.max(since, this.observedFrom)
+    if (isPresent(this.members.state(hostId) ?? 'down')) return undefined
+    const from = this.findStart(hostId)
     let observed = now - from
     for (const gap of this.gaps)
       observed -= Math.max(0, Math.min(gap.to, now) - Math.max(gap.from, from))
@@ -112,6 +110,21 @@ export class Downtime {
   downFor(hostId: HostId, now: Millis): Millis | undefined {
     const isDown = this.members.state(hostId) === 'down' || this.isPresumedDown(hostId)
     return isDown ? this.absentFor(hostId, now) : undefined
+  }
+
+  /** When a member would have gone down if all its downtime had been observed without a gap. */
+  findEffectiveDownSince(hostId: HostId): Millis | undefined {
+    // Any time after the last closed gap gives the same result.
+    const lastGap = this.gaps.at(-1)
+    const end = lastGap?.to === Infinity ? lastGap.from : (lastGap?.to ?? 0)
+    const at = Math.max(end, this.findStart(hostId))
+    const downFor = this.downFor(hostId, at)
+    return downFor === undefined ? undefined : at - downFor
+  }
+
+  private findStart(hostId: HostId): Millis {
+    const since = this.unmetSince.get(hostId) ?? this.members.member(hostId)?.since
+    return Math.max(since ?? this.observedFrom, this.observedFrom)
   }
 
   /** Whether a member counts as down although gossip has no entry for it. */

@@ -1,7 +1,9 @@
 /** Regression tests for the changes that nodes request by themselves, after outages and partitions. */
 import { describe, expect, test } from '@jest/globals'
+import { known } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Node } from '../../src/cluster/node.js'
+import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
@@ -68,6 +70,28 @@ describe('autoReplace', () => {
     world.run(1.5 * MINUTE)
     expect(bans()).toEqual(['n4 removed'])
   })
+
+  test.each(['drain', 'power cut'])(
+    'is announced by the doctor with the observed time left after a %s',
+    (how) => {
+      const { world, hosts, n1, start, stop } = createRing(AUTO_REPLACE)
+      for (const host of hosts.toReversed()) {
+        if (how === 'drain') stop(host)
+        else world.crash(host)
+      }
+      world.run(HOUR)
+      hosts.slice(0, 3).forEach(start)
+      world.run(100 * SECOND)
+      const view = known(n1.node, 'n1').view(world.now)
+      const finding = diagnose(view, ringOf(n1), world.now).find(
+        ({ code }) => code === 'node.expiring',
+      )
+      expect(finding).toMatchObject({
+        node: 'n4',
+        evidence: { secondsLeft: expect.closeTo(200, -1) },
+      })
+    },
+  )
 
   test('does not count a pause of all voters as downtime', () => {
     const { world, n4, stop, bans } = createRing(AUTO_REPLACE)

@@ -17,18 +17,20 @@ import { isKept } from '../changes/requests.js'
 import { passOver } from '../plan/rebalancing.js'
 import { expendable, isWorthLevelling, POLICY_BAR } from '../changes/rules.js'
 import { memberOf, nameIn, type RingRecord } from '../record/record.js'
+import type { RingView } from './ring-view.js'
 
 export function dataDangers(
   record: RingRecord,
   away: Away,
   view: GossipView,
   now: number,
+  downSince?: RingView['downSince'],
 ): Symptom[] {
   return [
     ...copies(record, away),
     ...incomplete(record, away, view, now),
     ...thin(record),
-    ...fading(record, away, view, now),
+    ...fading(record, away, view, now, downSince),
     ...uneven(record),
   ]
 }
@@ -109,19 +111,28 @@ function thin(record: RingRecord): Finding[] {
 }
 
 /** Nodes that the cluster gives up by itself before long: none that was stopped in order, or whose rows the others need. */
-function fading(record: RingRecord, away: Away, view: GossipView, now: number): Finding[] {
+function fading(
+  record: RingRecord,
+  away: Away,
+  view: GossipView,
+  now: number,
+  downSince: RingView['downSince'],
+): Finding[] {
   const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
   if (!autoReplace || away.lacking === 'voters') return []
   // A movement that is about a node brings it in, or has given it up already.
   const moved = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
   const spare = expendable(record, [...away.down], away.down).filter((id) => !moved.includes(id))
-  return view.members
-    .filter(({ hostId, gone }) => gone === null && spare.includes(hostId))
-    .filter(({ hostId, generation }) => !isKept(record, hostId, generation))
-    .map(({ name, since }) => {
-      const left = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))
-      return createFinding('node.expiring', { node: name, secondsLeft: left })
-    })
+  return spare.flatMap((hostId) => {
+    // A member that has not been met since this agent started is missing from the view.
+    const member = view.members.find((each) => each.hostId === hostId)
+    const since = downSince?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
+    if (since === undefined || isKept(record, hostId, member?.generation ?? 0)) return []
+    const secondsLeft = Math.max(0, Math.ceil(autoReplaceAfter - (now - since) / 1000))
+    return [
+      createFinding('node.expiring', { node: member?.name ?? nameIn(record, hostId), secondsLeft }),
+    ]
+  })
 }
 
 function uneven(record: RingRecord): Finding[] {

@@ -107,7 +107,7 @@ function seenFrom(
     ...voterMute(record, away),
     ...votersFew(record, away, view),
     ...locksFrozen(record, away, view),
-    ...dataDangers(record, away, view, now),
+    ...dataDangers(record, away, view, now, ring.downSince),
     ...copiesUnproved(view, record, away, now),
     ...nodeDown(record, away),
     ...nodeBehind(current, ring),
