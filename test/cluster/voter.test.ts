@@ -1,7 +1,8 @@
 /** What a voter says of its votes, and when. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { RingVoter } from '../../src/cluster/changes/voter.js'
+import fc from 'fast-check'
+import { Bug, known } from '../../src/base/assert.js'
+import { assertTransition, RingVoter } from '../../src/cluster/changes/voter.js'
 import { NOTHING_RESTORED } from '../../src/cluster/durable-ring.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { idOf, peersOf } from './fixture.js'
@@ -101,4 +102,46 @@ test('a disk that hung leaves one answer for each proposer, however many ballots
   const { tickets } = seen(outbox)
   voter.stored(tickets.at(-1) ?? 0, 2)
   expect([seen(outbox).said, voter.ballots]).toEqual([['promise', 'accepted'], 201])
+})
+
+test('no sequence of messages trips an assertion of the acceptor, whatever vote it restored', () => {
+  const ballots = fc.record({ round: fc.nat(3), by: fc.constantFrom(idOf('n1'), idOf('n2')) })
+  const value = fc.uint8Array({ maxLength: 1 })
+  const restored = fc.record({
+    epoch: fc.nat(3),
+    ballots: fc.nat(5),
+    promised: fc.option(ballots),
+    accepted: fc.option(fc.record({ ballot: ballots, value })),
+  })
+  const kind = fc.constantFrom('prepare', 'accept', 'forget', 'stored', 'stale')
+  const steps = fc.array(fc.record({ kind, ballot: ballots, epoch: fc.nat(3), value }), {
+    size: 'medium',
+  })
+  const property = fc.property(restored, steps, (vote, sequence) => {
+    const outbox = new RingOutbox()
+    const parts = { outbox, peers: peersOf() }
+    const voter = new RingVoter(idOf('n3'), parts, 1000, { ...NOTHING_RESTORED, vote })
+    for (const step of sequence) {
+      if (step.kind === 'prepare') voter.prepare(step.ballot.by, step.ballot, step.epoch)
+      if (step.kind === 'accept') voter.accept(step.ballot.by, step.ballot, step.epoch, step.value)
+      if (step.kind === 'forget') voter.forget(step.ballot, step.epoch)
+      if (step.kind === 'stored') voter.stored(seen(outbox).tickets[0] ?? 0, step.epoch)
+      if (step.kind === 'stale') voter.seen({ epoch: step.epoch, ballots: 0 }, 2)
+    }
+    expect(voter.ballots).toBeGreaterThanOrEqual(vote.ballots)
+  })
+  fc.assert(property, { seed: 1, numRuns: 200 })
+})
+
+test.each([
+  ['lowers its promise', { promised: { ...ballot, round: 0 } }],
+  ['drops its promise', { promised: null }],
+  [
+    'accepts below its promise',
+    { accepted: { ballot: { ...ballot, round: 0 }, value: Uint8Array.of(1) } },
+  ],
+  ['counts fewer votes', { ballots: 0 }],
+])('an acceptor that %s fails an assertion', (_, change) => {
+  const before = { epoch: 2, ballots: 1, promised: ballot, accepted: null }
+  expect(() => assertTransition(before, { ...before, ...change })).toThrow(Bug)
 })

@@ -16,6 +16,7 @@
  * Earlier records: a new node, or one that was away for long, holds only the latest record. It asks for
  * earlier ones with `recall`. Each is checked by its digest, so any member may send them.
  */
+import { assert, known } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -427,6 +428,7 @@ export class Learner {
       if (!this.isOfOurRing(sealed)) this.offers.delete(digest)
     const found = this.confirmed()
     if (found === undefined) return
+    this.assertChosen(found)
     if (this.log.current === undefined && this.founding.ownPledge === null) {
       if (!this.isOneRing) return
       this.muteIfForgotten(found)
@@ -435,6 +437,18 @@ export class Learner {
     for (const [digest, { sealed }] of this.offers)
       if (sealed.record.epoch <= found.record.epoch) this.offers.delete(digest)
     if (this.offers.size === 0) this.confirming.stop()
+  }
+
+  /** Asserts what makes it safe to learn a record that does not follow from the current one. */
+  private assertChosen(sealed: EncodedRecord): void {
+    const offer = known(this.offers.get(sealed.digest), 'the offer of a confirmed record')
+    const voters = votersOf(sealed.record)
+    const backers = voters.filter((it) => it.hostId === this.self || this.confirms(offer, it))
+    assert(
+      backers.length >= majority(voters.length),
+      'a quorum of its voters backs a learned record',
+    )
+    assert(this.isOfOurRing(sealed), 'a learner never switches to another ring')
   }
 
   /**

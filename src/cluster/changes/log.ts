@@ -4,6 +4,7 @@
  * only once it is on disk. Each record names the digest of its parent, the record before it, so a
  * received one can be verified.
  */
+import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
 import { clusterIdOf } from '../record/record.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
@@ -132,6 +133,7 @@ export class RecordLog {
   /** The newest record is on the disk. @returns the records that this node acts on from now on, oldest first */
   stored(): readonly EncodedRecord[] {
     const written = this.writing
+    const before = this.epoch
     this.writing = []
     for (const sealed of written) {
       // After a gap the older records are dropped: the log is one chain.
@@ -140,6 +142,8 @@ export class RecordLog {
     }
     while (this.records.length > 1 && this.isOver()) this.records.shift()
     for (const epoch of this.earlier) if (this.digestOf(epoch) === undefined) this.erase(epoch)
+    assert(written.length === 0 || this.epoch > before, 'the applied epoch only increases')
+    assert(isChain(this.records), 'each kept record is the parent of the next')
     return written
   }
 
@@ -155,7 +159,10 @@ export class RecordLog {
    * @param earlier ascending @returns how many
    */
   prepend(earlier: readonly EncodedRecord[]): number {
+    const { current } = this
     const added = this.extend(earlier)
+    assert(this.current === current, 'fetching history does not change the applied record')
+    assert(isChain(this.records), 'each kept record is the parent of the next')
     this.secure(added)
     return added.length
   }

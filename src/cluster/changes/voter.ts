@@ -7,6 +7,7 @@
  * ballot. A node whose disk was set back to an old copy has forgotten promises, and never votes again. To find that out,
  * members remember the most votes that each was seen to have stored, and a voter that restarts asks them before it votes.
  */
+import { assert } from '../../base/assert.js'
 import { type Millis, NEVER, type Ticket } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -71,6 +72,21 @@ export function forget(vote: Vote, ballot: Ballot): Vote {
   const { accepted } = vote
   if (accepted === null || !outranks(ballot, accepted.ballot)) return vote
   return { ...vote, accepted: null }
+}
+
+/**
+ * Asserts the acceptor's rules for a change of its state. They hold for every message and every
+ * restored vote, because they relate the new state only to the one before.
+ */
+export function assertTransition(before: Vote, after: Vote): void {
+  assert(after.ballots >= before.ballots, 'the count of stored votes never decreases')
+  if (after.epoch !== before.epoch) return
+  const [{ promised: old }, { promised, accepted }] = [before, after]
+  const keepsPromise = old === null || (promised !== null && !outranks(old, promised))
+  assert(keepsPromise, 'an acceptor never lowers its promise within an epoch')
+  if (accepted === null || accepted === before.accepted) return
+  const isPromised = promised !== null && sameBallot(accepted.ballot, promised)
+  assert(isPromised, 'an acceptor accepts a value only in the ballot that it has promised')
 }
 
 /** An answer that waits until the vote is on the disk. */
@@ -154,8 +170,11 @@ export class RingVoter {
     if (answer.kind === 'bound')
       return this.outbox.say(to, { kind: 'bound', ballot, by: answer.by })
     const { vote } = answer
-    this.vote = vote
-    const ticket = this.outbox.persist(ringKeys.vote, voteBytes(vote))
+    assert(vote.ballots > this.ballots, 'each answered vote raises the count that peers remember')
+    const ticket = this.persistVote(vote)
+    // `stored` relies on this order.
+    for (const earlier of this.replies.keys())
+      assert(earlier < ticket, 'replies are queued in the order of their writes')
     // A proposer waits for the answer to its last message alone. While a disk hangs, ballots go on for hours.
     for (const [earlier, reply] of this.replies) if (reply.to === to) this.replies.delete(earlier)
     this.replies.set(ticket, { to, body, vote })
@@ -186,8 +205,14 @@ export class RingVoter {
     const held = this.voteOn(epoch)
     const vote = forget(held, ballot)
     if (!this.votes || vote === held) return
+    this.persistVote(vote)
+  }
+
+  private persistVote(vote: Vote): Ticket {
+    assert(!this.muted, 'an acceptor with a stale disk never votes')
+    assertTransition(this.vote, vote)
     this.vote = vote
-    this.outbox.persist(ringKeys.vote, voteBytes(vote))
+    return this.outbox.persist(ringKeys.vote, voteBytes(vote))
   }
 
   // Is the disk the last that this node wrote?
