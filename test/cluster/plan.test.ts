@@ -21,7 +21,7 @@ import {
   verdict,
   withKeyspace,
 } from './fixture.js'
-import type { Reason } from '../../src/cluster/record/reason.js'
+import type { PlanReason } from '../../src/cluster/record/reason.js'
 
 const three = founders('n1', 'n2', 'n3')
 const shop = withKeyspace(three)
@@ -105,7 +105,7 @@ describe('a movement', () => {
 describe('it is refused, with the reason and the next step,', () => {
   const gone = finished(after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]))
 
-  test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], Partial<Reason>]>([
+  test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], Partial<PlanReason>]>([
     [
       'to join with a banned id',
       gone,

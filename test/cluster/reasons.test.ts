@@ -5,7 +5,7 @@ import { known } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
 import { firstRecord } from '../../src/cluster/plan/first.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { decodeReason, encodeReason, type Reason } from '../../src/cluster/record/reason.js'
+import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
 import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
 import {
   describeReasons,
@@ -76,7 +76,13 @@ test('an encoded reason fits into a record, whatever its names contain', () => {
   const names = fc.array(name, { maxLength: 12 })
   fc.assert(
     fc.property(names, name, (nodes, by) => {
-      const reason: Reason = { code: 'move.completed', kind: 'replace', nodes, by, keyspace: by }
+      const reason: PlanReason = {
+        code: 'move.completed',
+        kind: 'replace',
+        nodes,
+        by,
+        keyspace: by,
+      }
       const encoded = encodeReason({ outcome: 'done', reason })
       expect(utf8Length(encoded)).toBeLessThanOrEqual(REASON_BYTES_MAX)
       expect(decodeReason(encoded)?.reason.code).toBe('move.completed')

@@ -6,7 +6,7 @@ import type { RecordMember, RingRecord } from '../../src/cluster/record/record.j
 import { network } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World, type WorldOptions } from '../../simulations/world.js'
-import type { Reason } from '../../src/cluster/record/reason.js'
+import type { PlanReason } from '../../src/cluster/record/reason.js'
 import { tales } from './story.js'
 
 export interface Founded {
@@ -100,7 +100,7 @@ export function heal(world: World): void {
 }
 
 /** The reasons of all records after the first, in the order of their epochs. */
-export function recordedReasons(world: World): Reason[] {
+export function recordedReasons(world: World): PlanReason[] {
   const byEpoch = new Map(
     tales(world, 'ring.changed').map(({ event }) => [event.epoch, event.reasons]),
   )

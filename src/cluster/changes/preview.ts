@@ -32,7 +32,7 @@ import {
   votersOf,
 } from '../record/record.js'
 import { recoverySteps } from '../recovery-advice.js'
-import type { Reason } from '../record/reason.js'
+import type { PlanReason } from '../record/reason.js'
 import { describeWait } from '../plan/waiting.js'
 
 type IsAway = (hostId: HostId) => boolean
@@ -43,7 +43,7 @@ export type Preview =
       readonly kind: 'done'
       readonly record: RingRecord
       readonly why: string
-      readonly reason: Reason
+      readonly reason: PlanReason
     }
   /** The advice is what an operator can do; absent: the change begins by itself in time. */
   | (Partial<Advice> & {

@@ -20,7 +20,7 @@ import {
 } from '../record/record.js'
 import { done, noEffect, waits, type RequestVerdict, type Acks, type PlanStep } from './step.js'
 import { hasFeature } from '../record/features.js'
-import type { Reason } from '../record/reason.js'
+import type { PlanReason } from '../record/reason.js'
 
 /** In a cluster of at most this many members all vote: more would make a ballot slow. */
 export const ALL_VOTE = 50
@@ -157,7 +157,7 @@ export function seatedAnew(
   const resets = locks === null ? 0 : locks.resets + 1
   const next = { since: epoch, voters, before: [], began: epoch, resets }
   const names = listNames(record, voters)
-  const reason: Reason =
+  const reason: PlanReason =
     locks === null
       ? { code: 'lock-voters.chosen', voters: names }
       : { code: 'lock-voters.reset', voters: names, cause }

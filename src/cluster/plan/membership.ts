@@ -31,7 +31,7 @@ import { crowded } from './room.js'
 import { hasFeature } from '../record/features.js'
 import { command, done, HOW_FAR, noEffect, reject, type RequestVerdict, waits } from './step.js'
 import { msg, setting } from '../../base/message.js'
-import type { Reason } from '../record/reason.js'
+import type { PlanReason } from '../record/reason.js'
 
 /** @param seed the digest of the parent record */
 export function judgeJoin(
@@ -231,7 +231,7 @@ function standing({ members, locks }: RingRecord, without: readonly HostId[]): n
  * Finds a keyspace that would have fewer nodes, or fewer racks, than its replication factor if the
  * node left. The operator has to confirm either, because nothing shows it until another node fails.
  */
-function findShortage(record: RingRecord, leaving: HostId): Reason | undefined {
+function findShortage(record: RingRecord, leaving: HostId): PlanReason | undefined {
   const owners = record.members.filter(({ tokens }) => tokens.length > 0)
   for (const { name: keyspace, replication } of record.keyspaces) {
     const hasRacks =

@@ -41,7 +41,7 @@ import {
 } from './step.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MoveValues } from '../record/reason-text.js'
-import type { Reason } from '../record/reason.js'
+import type { PlanReason } from '../record/reason.js'
 import type { WaitReason } from './waiting.js'
 
 // ---- The beginning ----
@@ -56,7 +56,7 @@ export const MOVES_AT_ONCE = 64
 export function begin(
   record: RingRecord,
   move: Move,
-  explain: (start: 'streaming' | 'immediate' | 'lock-handover') => Reason,
+  explain: (start: 'streaming' | 'immediate' | 'lock-handover') => PlanReason,
 ): RequestVerdict {
   if (record.moves.length >= MOVES_AT_ONCE)
     return waits({ code: 'wait.move-limit', limit: MOVES_AT_ONCE })

@@ -4,7 +4,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { RingRecord } from '../record/record.js'
 import type { MessageText } from '../../base/message.js'
 import { describeReason } from '../record/reason-text.js'
-import type { Reason } from '../record/reason.js'
+import type { PlanReason } from '../record/reason.js'
 import { describeWait, type WaitReason } from './waiting.js'
 
 /** The acknowledgements of members that a plan goes by. */
@@ -33,7 +33,7 @@ export const NOBODY: GivenUpNodes = { whatever: new Set(), newcomers: new Set() 
 /** The record after one step, with the reason for the change. */
 export interface PlanStep {
   readonly record: RingRecord
-  readonly reason: Reason
+  readonly reason: PlanReason
 }
 
 /** A reason together with its text for people. Only the reason goes into a record. */
@@ -49,19 +49,19 @@ export interface Refusal extends Advice {
 }
 
 /** A refusal by the planner. */
-export type Rejection = Refusal & Explained<Reason>
+export type Rejection = Refusal & Explained<PlanReason>
 
 /** The planner's decision on one request under a record. */
 export type RequestVerdict =
   /** The record with the change. The planner sets epoch and parent after the last request. */
-  | (Explained<Reason> & { readonly kind: 'done'; readonly record: RingRecord })
+  | (Explained<PlanReason> & { readonly kind: 'done'; readonly record: RingRecord })
   | Rejection
   /** No effect: the change is already made, or its subject no longer exists. */
-  | (Explained<Reason> & Partial<Advice> & { readonly kind: 'void' })
+  | (Explained<PlanReason> & Partial<Advice> & { readonly kind: 'void' })
   /** Not possible yet, so the request stays pending. `behind` is the movement that blocks it. */
   | (Explained<WaitReason> & { readonly kind: 'waits'; readonly behind?: string })
 
-export function done(record: RingRecord, reason: Reason): RequestVerdict {
+export function done(record: RingRecord, reason: PlanReason): RequestVerdict {
   return { kind: 'done', record, reason, why: describeReason(reason) }
 }
 
@@ -71,13 +71,13 @@ export function refused(why: string, ...steps: readonly (AdvisedStep | MessageTe
 }
 
 export function reject(
-  reason: Reason,
+  reason: PlanReason,
   ...steps: readonly (AdvisedStep | MessageText)[]
 ): Rejection {
   return { ...refused(describeReason(reason), ...steps), reason }
 }
 
-export function noEffect(reason: Reason, ...steps: readonly AdvisedStep[]): RequestVerdict {
+export function noEffect(reason: PlanReason, ...steps: readonly AdvisedStep[]): RequestVerdict {
   const why = describeReason(reason)
   return { kind: 'void', reason, why, ...(steps.length > 0 && advise(...steps)) }
 }

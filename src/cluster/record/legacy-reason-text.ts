@@ -7,7 +7,7 @@
  * read are in `reason-text.ts`.
  */
 import { nearest } from '../../base/nearest.js'
-import type { Reason, ReasonCode, ReasonTexts, RecordedReason } from './reason.js'
+import type { PlanReason, ReasonCode, ReasonTexts, RecordedReason } from './reason.js'
 import { cutShort, type RingRecord } from './record.js'
 import { assert } from '../../base/assert.js'
 
@@ -39,7 +39,7 @@ export function decodeLegacyReason(sentence: string): {
 /** The codes that the planner produces at levels 1 to 4. */
 type LegacyCode = Exclude<ReasonCode, 'request.superseded'>
 
-function render<C extends LegacyCode>(reason: Reason<C> & { readonly code: C }): string {
+function render<C extends LegacyCode>(reason: PlanReason<C> & { readonly code: C }): string {
   return TEXTS[reason.code](reason)
 }
 
@@ -157,7 +157,7 @@ function started({ start }: { readonly start: string }, what: string): string {
   return start === 'lock-handover' ? `${what} once its locks are copied` : `${what}: prepared`
 }
 
-function move({ kind, nodes, by, keyspace }: Omit<Reason<'move.completed'>, 'code'>): string {
+function move({ kind, nodes, by, keyspace }: Omit<PlanReason<'move.completed'>, 'code'>): string {
   if (kind === 'rebalance') return 'rebalance'
   if (kind === 'alter') return `alter ${keyspace}`
   return `${kind} ${nodes.join(', ')}${by && ` by ${by}`}`
@@ -168,12 +168,12 @@ function pass({
   from,
   to,
   isTargetMet,
-}: Omit<Reason<'rebalance.no-moves'>, 'code'>): string {
+}: Omit<PlanReason<'rebalance.no-moves'>, 'code'>): string {
   const reached = isTargetMet ? 'bring' : 'cannot bring more than'
   return `${moves} token moves ${reached} the fullest node from ${from.toFixed(3)} to ${to.toFixed(3)} times its rack's mean`
 }
 
-function shortage(it: Omit<Reason<'leave.too-few-nodes'>, 'code'>, unit: string): string {
+function shortage(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>, unit: string): string {
   const { keyspace, dc, replicas, left } = it
   return `the keyspace ${keyspace} keeps ${replicas} copies${dc && ` in ${dc}`}, ${left} ${unit} would be left`
 }
@@ -188,7 +188,7 @@ const SETTINGS = new Map([
   ['rebalancePause', { valid: '1 to 604800 s', isInteger: true }],
 ])
 
-function invalidSetting({ setting, value }: Reason<'setting.invalid'>): string {
+function invalidSetting({ setting, value }: PlanReason<'setting.invalid'>): string {
   const declared = SETTINGS.get(setting)
   if (declared === undefined) {
     const near = nearest(setting, [...SETTINGS.keys()])

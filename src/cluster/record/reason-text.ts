@@ -1,15 +1,15 @@
 /** Renders reason codes for people. None of these texts is stored, so they can be reworded freely. */
 import { problemOf } from '../cluster-settings.js'
-import type { Reason, ReasonCode, ReasonTexts } from './reason.js'
+import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 
 /** A reason as a clause: without a capital letter and without a full stop. */
 export function describeReason<C extends ReasonCode>(
-  reason: Reason<C> & { readonly code: C },
+  reason: PlanReason<C> & { readonly code: C },
 ): string {
   return TEXTS[reason.code](reason)
 }
 
-export type MoveValues = Omit<Reason<'move.completed'>, 'code'>
+export type MoveValues = Omit<PlanReason<'move.completed'>, 'code'>
 
 /** A range movement as a noun phrase, such as `decommission of n4`. */
 export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): string {
@@ -162,7 +162,7 @@ function started({ start }: { readonly start: string }, what: string): string {
   return start === 'lock-handover' ? `${what} started, transferring lock state` : `${what} started`
 }
 
-function replicationFactor(it: Omit<Reason<'leave.too-few-nodes'>, 'code'>): string {
+function replicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {
   return `keyspace ${it.keyspace} has replication factor ${it.replicas}${it.dc && ` in ${it.dc}`}`
 }
 

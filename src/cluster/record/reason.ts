@@ -132,19 +132,19 @@ export type ReasonValues<C extends ReasonCode> = {
   readonly [V in keyof Declared[C]]: ValueTypes[Declared[C][V] & keyof ValueTypes]
 }
 
-export type Reason<C extends ReasonCode = ReasonCode> = {
+export type PlanReason<C extends ReasonCode = ReasonCode> = {
   [K in C]: { readonly code: K } & ReasonValues<K>
 }[C]
 
 /** One function per code that renders its values. */
 export type ReasonTexts<Codes extends ReasonCode = ReasonCode> = {
-  readonly [C in Codes]: (values: Reason<C>) => string
+  readonly [C in Codes]: (values: PlanReason<C>) => string
 }
 
 /** A reason with the outcome of the request or step that it explains. */
 export interface RecordedReason {
   readonly outcome: SettledIntent['outcome']
-  readonly reason: Reason
+  readonly reason: PlanReason
 }
 
 const NAMES_STORED_MAX = 8
@@ -187,7 +187,7 @@ function isReasonCode(code: unknown): code is ReasonCode {
   return typeof code === 'string' && Object.hasOwn(REASON_VALUES, code)
 }
 
-function isReason(given: { readonly code: ReasonCode }): given is Reason {
+function isReason(given: { readonly code: ReasonCode }): given is PlanReason {
   const values = new Map<string, unknown>(Object.entries(given))
   return Object.entries(REASON_VALUES[given.code]).every(([name, type]) => {
     const value = values.get(name)

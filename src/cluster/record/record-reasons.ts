@@ -8,7 +8,7 @@
 import { hasFeature } from './features.js'
 import { decodeLegacyReason, encodeLegacyReason } from './legacy-reason-text.js'
 import { describeReason } from './reason-text.js'
-import { decodeReason, encodeReason, type Reason, type RecordedReason } from './reason.js'
+import { decodeReason, encodeReason, type PlanReason, type RecordedReason } from './reason.js'
 import { WHY_MAX, type RingRecord } from './record.js'
 
 /** Sets the reasons of a record. Those beyond the first `WHY_MAX` are left out. */
@@ -25,7 +25,7 @@ export interface ReadReason {
   readonly outcome: RecordedReason['outcome']
   readonly text: string
   /** Undefined below feature level 5, where a record has only the text. */
-  readonly reason?: Reason
+  readonly reason?: PlanReason
 }
 
 export function readReasons({ features, why }: RingRecord): ReadReason[] {
