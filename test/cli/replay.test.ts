@@ -146,13 +146,18 @@ describe('a replay that cannot be', () => {
     writeFileSync(join(cluster.folder, name), bytes)
 
   test.each([
-    ['of no file', ['no.rec'], 1, 'no.rec cannot be read: '],
+    ['of no file', ['no.rec'], 1, 'cannot read no.rec: '],
     ['of an empty file', ['empty.rec'], 1, 'empty.rec is empty.'],
     ['of a foreign file', ['letter.rec'], 1, 'letter.rec is not an agent recording.'],
     ['without a file', [], 2, "missing required argument 'FILE'"],
     ['until no time', ['n1.rec', '--until', 'noon'], 2, '+SECONDS or a time'],
     ['until a time before it', ['n1.rec', '--until', '2001-01-01'], 1, 'the file begins at '],
-    ['until two things', ['n1.rec', '--until', '+1', '--until-event', 'x'], 2, 'not both'],
+    [
+      'until two things',
+      ['n1.rec', '--until', '+1', '--until-event', 'x'],
+      2,
+      '--until and --until-event',
+    ],
     ['until an event that was not', ['n1.rec', '--until-event', 'x'], 1, 'no x event'],
   ])('%s is one sentence', async (_, args, exitCode, sentence) => {
     put('empty.rec', '')

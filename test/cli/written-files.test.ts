@@ -108,7 +108,7 @@ describe.each(shells)('written by %s', (_, written) => {
 
 test.each([
   ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
-  ['key new FOLDER', 'is a folder. Name a file.'],
+  ['key new FOLDER', 'is a directory'],
 ])('murmur %s says in a sentence why it cannot', async (call, said) => {
   writeFileSync(file('plain'), '')
   const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
@@ -133,16 +133,20 @@ describe('a file that no parser should be given', () => {
   })
 
   test.each([
-    ['nested', `a: ${nested}`, 'nested more than 100 levels'],
+    ['nested', `a: ${nested}`, 'it is nested more than 100 levels'],
     [
       'nested by lines',
       Array.from({ length: 300 }, (_, i) => `${' '.repeat(i)}a:\n`).join(''),
-      'nested more than 100 levels',
+      'it is nested more than 100 levels',
     ],
-    ['that holds itself', 'seeds: &a [*a]\n', 'nested more than 100 levels'],
-    ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'nested more than 100 levels'],
-    ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'more than 100'],
-    ['too large', '#'.repeat(CONFIGURATION_BYTES + 1), `larger than ${CONFIGURATION_BYTES} bytes`],
+    ['that holds itself', 'seeds: &a [*a]\n', 'it is nested more than 100 levels'],
+    ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'it is nested more than 100 levels'],
+    ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'the YAML aliases expand to more than 100'],
+    [
+      'too large',
+      '#'.repeat(CONFIGURATION_BYTES + 1),
+      `it is larger than ${CONFIGURATION_BYTES} bytes`,
+    ],
   ])('is named: %s', async (_, text, says) => {
     writeFileSync(file('bad.yaml'), text)
     expect(await load('bad.yaml')).toEqual({

@@ -3,7 +3,7 @@
  * this directory, else the one at the usual address.
  */
 import { join } from 'node:path'
-import { command, type Message } from '../../base/message.js'
+import { command, type MessageText } from '../../base/message.js'
 import { DEFAULT_API } from '../../client/address.js'
 import { apiUrl } from '../client/api.js'
 import { listed, type ListedAgent } from './cluster.js'
@@ -38,7 +38,7 @@ export function runningTarget(context: CommandContext): string | undefined {
 }
 
 /** The command that starts the agent of the local cluster at this URL; undefined where none is to be started there. */
-export function restartOf(url: string, { cwd }: CommandContext): Message | undefined {
+export function restartOf(url: string, { cwd }: CommandContext): MessageText | undefined {
   const agents = listed(join(cwd, LOCAL_DIR))
   const here = agents.find(({ api, running }) => !running && apiUrl(api) === url)
   // Where none runs, `murmur local up` starts them all.
