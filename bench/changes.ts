@@ -1,6 +1,6 @@
 /**
  * What changes of the ring cost and how long they take: `node --import tsx bench/changes.ts
- * [question] [nodes]`; without a question all of them. The figures are kept in bench/changes.md.
+ * [question] [nodes]`; without a question all of them. The figures are kept in docs/benchmarks.md.
  *
  *   planner    CPU time of one plan, first call
  *   change     a join to a ring in the simulator, with a keyspace: virtual time until all hold it

@@ -1,7 +1,7 @@
 /**
  * What a join costs the clients: how long reads and writes at QUORUM take before a node joins and
  * while its ranges are copied to it, at the default throttle; in one run, of real agents on
- * loopback. The figures are kept in bench/changes.md. Run: node --import tsx bench/foreground.ts
+ * loopback. The figures are kept in docs/benchmarks.md. Run: node --import tsx bench/foreground.ts
  * [--agents 4] [--rows 25000] [--bytes 4000] [--clients 4] [--runs 3] [-- FLAGS OF AGENTS]
  */
 import { writeFileSync } from 'node:fs'

@@ -4,7 +4,6 @@
  * hour.
  */
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 
@@ -20,17 +19,9 @@ export interface Measured {
   readonly result: Readonly<Record<string, unknown>>
 }
 
-/** Where the lab stands: LAB names it, else it is looked for beside the checkout. */
-export function labFolder(): string {
-  return resolve(process.env['LAB'] ?? '../shared/lab')
-}
-
 /** What is missing to run it, each with the way to get it; empty when it can run. */
 export async function missing(): Promise<string[]> {
   const lacks: string[] = []
-  if (!existsSync(resolve(labFolder(), 'lab.py'))) {
-    lacks.push('the lab: set LAB to the folder that holds lab.py')
-  }
   if (process.getuid?.() !== 0) lacks.push('root: network namespaces need it')
   for (const [command, from] of [
     ['serf', 'serf'],
@@ -52,12 +43,11 @@ export async function measure(
   experiment: string,
   args: readonly string[],
 ): Promise<Measured | undefined> {
-  const folder = labFolder()
   const own = { MURMUR: `node ${resolve('dist/murmur.js')}`, MURMUR_API_OPEN: 'true' }
   const env = { ...process.env, ...own }
   const argv = ['lab.py', experiment, '--adapter', system, ...args]
   try {
-    const options = { cwd: folder, env, timeout: 900_000, maxBuffer: 1 << 26 }
+    const options = { cwd: 'bench/lab', env, timeout: 900_000, maxBuffer: 1 << 26 }
     const { stdout } = await run('python3', argv, options)
     const line = stdout.split('\n').find((text) => text.startsWith('{'))
     return line === undefined ? undefined : asMeasured(JSON.parse(line), system)

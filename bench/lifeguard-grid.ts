@@ -1,7 +1,7 @@
 /**
  * The grid of the Lifeguard paper in the simulator: 128 nodes of which C stop and go, D ms still and I
  * ms running, sockets only, timers going on. Plain SWIM against ours as shipped: false positives, and
- * how soon a crash is known. Then what the shortest suspicion trades. Writes bench/lifeguard-grid.md.
+ * how soon a crash is known. Then what the shortest suspicion trades. Writes .murmur/lifeguard-grid.md.
  *
  *   node --import tsx bench/lifeguard-grid.ts                 the grid printed there (about ten minutes)
  *   node --import tsx bench/lifeguard-grid.ts --all           the paper's whole grid (an hour of two cores)
@@ -11,7 +11,7 @@
  */
 import * as Plot from '@observablehq/plot'
 import { spawn } from 'node:child_process'
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -25,6 +25,7 @@ import { configurations } from '../simulations/configurations.js'
 import { MeasuredRun, type Measured } from '../simulations/measures/measured.js'
 import { catalogue } from '../simulations/scenarios/catalogue.js'
 import { median } from './statistics.js'
+import { writeReport } from './report-file.js'
 
 type Settings = Partial<GossipSettings>
 type Options = Readonly<Record<string, unknown>>
@@ -78,8 +79,8 @@ const tradeOff = FACTORS.map((suspicionFactor) => {
   say(JSON.stringify(row))
   return row
 })
-writeFileSync('bench/lifeguard-grid.md', page())
-writeFileSync('bench/suspicion-trade-off.svg', tradeOffPlot())
+writeReport('lifeguard-grid.md', page())
+writeReport('suspicion-trade-off.svg', tradeOffPlot())
 
 function option(name: string): string | undefined {
   const at = process.argv.indexOf(name)

@@ -1,13 +1,13 @@
 /**
  * `npm run bench`: everything that is claimed of speed, measured again. What is measured is kept in
- * bench/results.json, row by row, and bench/README.md is written from that.
+ * bench/results.json, row by row, and the report is written from that.
  *
  *   npm run bench                       all of it (some three hours)
  *   npm run bench -- codec swim         parts of it: codec, swim, ring, ring-balance, data, requests,
  *                                       rested, outage, takeover, encryption
  *   npm run bench -- killed outage      how soon a death is known to all (20 minutes)
  *   npm run bench -- steady --most 2    rows whose name contains a word, with fewer runs
- *   npm run bench -- report             only writes bench/README.md again
+ *   npm run bench -- report             only writes the report again
  */
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,11 +18,11 @@ import { benchAgents } from './agents.js'
 import { isRecord, missing } from './lab.js'
 import { etcdLacks } from './requests/etcd.js'
 import { outage } from './outage.js'
+import { writeReport } from './report-file.js'
 import { sealed } from './sealed.js'
 import { reportOf, type PartName, type Results } from './report.js'
 
 const RESULTS = 'bench/results.json'
-const README = 'bench/README.md'
 
 // Every Node process would read and parse this file of certificates at its start, which takes longer than the start.
 delete process.env['NODE_EXTRA_CA_CERTS']
@@ -132,9 +132,10 @@ async function lacksLab(): Promise<boolean> {
 }
 
 function write(): void {
-  results.machine = `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}, Node ${process.version}`
+  if (words.join() !== 'report')
+    results.machine = `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}, Node ${process.version}`
   writeFileSync(RESULTS, `${JSON.stringify(results, null, 2)}\n`)
-  writeFileSync(README, reportOf(results))
+  writeReport('benchmark-report.md', reportOf(results))
 }
 
 function readResults(): Results {

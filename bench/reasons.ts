@@ -1,4 +1,4 @@
-/** Why bars are missed, as far as that was measured: the end of bench/README.md. */
+/** Why bars are missed, as far as that was measured: the end of the benchmark report. */
 
 interface Reason {
   /** The names of the figures that it explains. */

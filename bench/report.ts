@@ -1,4 +1,4 @@
-/** bench/README.md, made from what was measured. */
+/** the benchmark report, made from what was measured. */
 import { isRecord } from './lab.js'
 import { missedLines } from './reasons.js'
 import { requestLines } from './requests/report.js'
@@ -57,9 +57,7 @@ function figureLines(results: Results): string[] {
 }
 
 function besideLines(results: Results): string[] {
-  const size =
-    '- [size.md](size.md) has what an agent costs among 10 to 10,000 nodes, beside memberlist.'
-  return ['## Beside it', '', size, ...codecLines(results), ...swimLines(results), '']
+  return ['## Beside it', '', ...codecLines(results), ...swimLines(results), '']
 }
 
 function agentTable(results: Results): string[] {

@@ -1,4 +1,4 @@
-/** The ring's part of bench/README.md: every figure beside its bar and the fastest peer that counts. */
+/** The ring's part of the benchmark report: every figure beside its bar and the fastest peer that counts. */
 import * as v from 'valibot'
 
 const Row = v.object({
@@ -45,8 +45,8 @@ export function ringLines(parts: Readonly<Partial<Record<string, Part>>>): strin
     '## The ring',
     '',
     'One core, CPU time, peers in the same run. A peer counts that gives the same answer on all nodes',
-    'whenever each learnt of the last member (column `agree` of [ring.md](ring.md), which has all rows',
-    'and the tables of balance): `consistent-hash` agrees on 1 % of the keys, with its points spread',
+    'whenever each learnt of the last member (column `agree` in the output of `ring.ts`; `ring-balance.ts` prints',
+    'the tables of balance): `consistent-hash` agrees on 1 % of the keys, with its points spread',
     'uniformly and names sorted on half of them, and only where all build the ring at once on all.',
     `Peers take text keys. ${ring?.at ?? balance?.at ?? ''}.`,
     '',

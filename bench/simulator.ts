@@ -1,9 +1,8 @@
 /**
  * What the simulator costs, and what large clusters do in it: `node --import tsx bench/simulator.ts
  * [question] [hosts...]`; without a question all of them at the sizes of the page. Costs are CPU
- * time of this process. `growth` goes up to 10,000 hosts, and draws bench/simulator-growth.svg.
+ * time of this process. `growth` goes up to 10,000 hosts, and draws .murmur/simulator-growth.svg.
  */
-import { writeFileSync } from 'node:fs'
 import { Inspector } from '../simulations/checks/inspector.js'
 import { properties } from '../simulations/checks/properties.js'
 import { Heap } from '../simulations/heap.js'
@@ -13,6 +12,7 @@ import { World } from '../simulations/world.js'
 import type { Millis } from '../src/base/machine.js'
 import type { NodeEvent } from '../src/cluster/node.js'
 import { growthPlot, type Cost } from './simulator-plot.js'
+import { writeReport } from './report-file.js'
 
 const HELD = 20_000
 const EVENTS = 3_000_000
@@ -277,4 +277,4 @@ for (const [name, ask] of Object.entries(QUESTIONS)) {
   if (question !== undefined && question !== name) continue
   for (const count of sizes.length > 0 ? sizes.map(Number) : (SIZES[name] ?? [])) ask(count)
 }
-if (costs.length > 1) writeFileSync('bench/simulator-growth.svg', growthPlot(costs))
+if (costs.length > 1) writeReport('simulator-growth.svg', growthPlot(costs))

@@ -1,5 +1,5 @@
 /**
- * What one agent costs among many: `node --import tsx bench/size.ts WHAT NODES [SECONDS]`. bench/size.md
+ * What one agent costs among many: `node --import tsx bench/size.ts WHAT NODES [SECONDS]`. bench/README.md
  * has the method, and says what each WHAT measures.
  */
 import { execFileSync, spawnSync } from 'node:child_process'

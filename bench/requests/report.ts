@@ -1,4 +1,4 @@
-/** The requests' part of bench/README.md. */
+/** The requests' part of the benchmark report. */
 import * as v from 'valibot'
 import { median, said } from '../statistics.js'
 import { Figure, holds } from './figure.js'
@@ -28,7 +28,7 @@ export function requestLines(part: Part | undefined, rested: Part | undefined): 
     '|---|---|---|---|---|---|',
     ...figures.map(figureLine),
     '',
-    'A key is what Patroni writes with `--consul`; [postgresql.md](postgresql.md) has what else was measured with it.',
+    'A key is what Patroni writes with `--consul`.',
     '',
   ]
 }

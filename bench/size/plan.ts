@@ -1,4 +1,4 @@
-/** What happens to a cluster in every run of bench/size.md. memberlist/main.go has the same numbers. */
+/** What happens to a cluster in every run of bench/README.md. memberlist/main.go has the same numbers. */
 import type { Millis } from '../../src/base/machine.js'
 
 /** A tenth restarts within this time, one after the other at an even pace. */

@@ -1,4 +1,4 @@
-/** News of one member costs a node the same however many members there are. bench/size.md has the times. */
+/** News of one member costs a node the same however many members there are. docs/benchmarks.md has the times. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { ringOf } from '../../simulations/ringed.js'

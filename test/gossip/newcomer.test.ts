@@ -1,4 +1,4 @@
-/** A node that comes into a large cluster meets every member. bench/size.md has what that costs. */
+/** A node that comes into a large cluster meets every member. docs/benchmarks.md has what that costs. */
 import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'

@@ -1,6 +1,6 @@
 /**
  * Changes of a ring so large that a committee votes for all: of 52 nodes here, of a hundred in the
- * soak. The same with a thousand stands in bench/changes.md.
+ * soak. The same with a thousand stands in docs/benchmarks.md.
  */
 import { expect, test } from '@jest/globals'
 import { ringed } from '../../simulations/ringed.js'

@@ -1,4 +1,4 @@
-// What bench/size.md measures of hashicorp/memberlist, with its settings for a LAN:
+// What bench/README.md measures of hashicorp/memberlist, with its settings for a LAN:
 //
 //	agent         one member on real sockets, which joins the crowd
 //	crowd N       N played members; each line of standard input names one that restarts

@@ -1,0 +1,53 @@
+"""Murmuration, as the lab drives it: one `murmur agent` a node, watched through its JSON log lines.
+
+MURMUR names the command (default: `murmur` on the PATH; `node dist/murmur.js` of a checkout, say).
+"""
+import json
+import os
+import shlex
+import signal
+import subprocess
+
+LEAVE = signal.SIGINT  # a graceful leave; SIGTERM only drains
+MURMUR = shlex.split(os.environ.get("MURMUR", "murmur"))
+KIND = {"member.up": "alive", "member.down": "failed", "member.left": "left", "member.removed": "gone"}
+
+
+class READY:
+    """The line after which others may join."""
+
+    @staticmethod
+    def search(line):
+        return '"agent.ready"' in line
+
+
+def version():
+    return subprocess.run([*MURMUR, "version"], capture_output=True, text=True).stdout.strip()
+
+
+def command(index, name, addr, join, folder, opts):
+    """The argv of one agent. opts: rest=... passed on."""
+    argv = [*MURMUR, "agent", "--name", name, "--bind", f"{addr}:7946", "--api", f"{addr}:7980",
+            "--data-dir", f"{folder}/data", "--cluster", "lab", "--log-format", "json", "--api-open"]
+    if join:
+        argv += ["--seeds", f"{join}:7946"]
+    return argv + opts.get("rest", "").split()
+
+
+def parse(line):
+    """One log line -> (status, member name), or None. status: alive, left, failed, gone."""
+    if '"member.' not in line:
+        return None
+    try:
+        said = json.loads(line)
+    except ValueError:
+        return None
+    kind = KIND.get(said.get("event"))
+    return (kind, said.get("node")) if kind else None
+
+
+def members(addr, run):
+    """What one agent says of its members now, name -> status; run(argv) runs inside the agent's namespace."""
+    nodes = json.loads(run([*MURMUR, "status", "--api", f"http://{addr}:7980", "--json"]))["nodes"]
+    return {n["name"]: "left" if n["state"] == "left" else {"up": "alive", "suspect": "alive", "down": "failed"}[n["liveness"]]
+            for n in nodes}
