@@ -94,7 +94,7 @@ test('a change that waits for a dead node says so when it is accepted', async ()
   world.crash(known(hosts[4], 'n5'))
   world.run(10_000)
   const { out } = await typedAt(world, known(hosts[0], 'n1'), ['murmur', 'decommission', 'n2'])
-  expect(out.text).toMatch(/^Accepted; it waits: .*n5 is down/)
+  expect(out.text).toMatch(/^Accepted, but blocked: .*n5/)
   expect(out.text).toContain('Start n5 again')
 })
 

@@ -46,8 +46,8 @@ async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mod
 }
 
 test.each([
-  [true, 'All agents get a new key'],
-  [false, 'The old code still works'],
+  [true, 'Rotating the cluster key'],
+  [false, 'The old join token still works'],
 ])('an exchange says whether agents carry it out (own keys: %s)', async (ownKeys, said) => {
   await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
     const world = new FakeWorld()

@@ -133,8 +133,10 @@ test('it returns when the change is done, nothing is under way and all hold the 
   expect(await waitFor(DONE)).toEqual({
     text: 'epoch 7',
     said:
-      'intent a: waits for its turn\nleave n1, prepare: n2 at 5\nleave n1, read-new: n2 at 6\n' +
-      'not everybody holds the new record yet\n',
+      'decommission n1 (a): waits for its turn\n' +
+      'decommission n1: streaming to the new replicas, n2 at 5\n' +
+      'decommission n1: switching reads to the new replicas, n2 at 6\n' +
+      'Waiting for all nodes to apply the new epoch.\n',
   })
 })
 
@@ -151,7 +153,7 @@ test('an agent of an earlier release gives no ids, and its movement is followed 
   expect(await waitFor(DONE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
   const cancelled = [...DONE.slice(0, 5), { epoch: 6 }]
   const { text } = await waitFor(cancelled, { ids: undefined })
-  expect(text).toMatch('It was not done: leave n1: cancelled')
+  expect(text).toMatch('The change was not applied: leave n1: cancelled')
 })
 
 test('an agent that gives no answer for a moment is asked again', async () => {
@@ -162,7 +164,7 @@ test('an agent that gives no answer for a moment is asked again', async () => {
 test.each<[string, RegExp, readonly Look[]]>([
   [
     'cancelled by a colleague',
-    /It was not done: leave n1: cancelled \(epoch 6\)/,
+    /The change was not applied: leave n1: cancelled \(epoch 6\)/,
     [...DONE.slice(0, 5), { epoch: 6 }],
   ],
   [
@@ -212,7 +214,7 @@ test('an equal change of somebody else is followed in its place', async () => {
     { epoch: 5, moves: { b: 'prepare' }, decided: { b: 'done', a: 'void' } },
     { epoch: 6 },
   ]
-  expect((await waitFor(theirs)).text).toMatch('It was not done: leave n1: cancelled')
+  expect((await waitFor(theirs)).text).toMatch('The change was not applied: leave n1: cancelled')
 })
 
 test.each<[string, RegExp, readonly Look[]]>([
@@ -228,7 +230,7 @@ test.each<[string, RegExp, readonly Look[]]>([
   ],
   [
     'comes too late',
-    /done before it could be cancelled/,
+    /completed before it could be cancelled/,
     [{ epoch: 5, moves: { a: 'read-new' } }, { epoch: 6 }],
   ],
 ])('a cancel that %s says so', async (_, says, looks) => {
@@ -288,5 +290,5 @@ test('who needs only its own change waits until all know it, and not for the cha
     { epoch: 5, intents },
   ]
   const { text, said } = await waitFor(looks, { until: 'done', ends: true })
-  expect([text, said]).toEqual(['epoch 5', expect.stringMatching(/holds the new record yet\n$/)])
+  expect([text, said]).toEqual(['epoch 5', expect.stringMatching(/apply the new epoch\.\n$/)])
 })

@@ -65,7 +65,7 @@ test('with as many settings as fit, the next one is refused with advice, and oth
   intend(world, first, { kind: 'configure', name: 'app.more', value: '1' })
   const [refused] = tales(world, 'command.refused')
   expect(refused?.event).toMatchObject({
-    reason: expect.stringMatching(/no room for more settings$/),
+    reason: expect.stringMatching(/more settings$/),
     steps: [{ do: 'mend' }],
   })
   intend(world, second, { kind: 'configure', name: 'app.last', value: '' })

@@ -43,8 +43,8 @@ export async function setOfAgent(
   if (value === undefined) await ask(url, 'DELETE /v1/settings/:name', { name })
   else await ask(url, 'PUT /v1/settings/:name', { name, body: value })
   const [now] = await settingsAt(url, name)
-  const lasting = value === undefined ? 'again, as it was started' : 'until its agent ends'
-  const text = `${displayName(name)} of ${shown(options.node ?? '')} is ${String(now?.value)} ${lasting}.`
+  const lasting = value === undefined ? 'again, its value at startup' : 'until the agent restarts'
+  const text = `${displayName(name)} on ${shown(options.node ?? '')} is ${String(now?.value)} ${lasting}.`
   context.out.write(`${options.json ? JSON.stringify(now, null, 2) : text}\n`)
 }
 

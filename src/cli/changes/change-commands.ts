@@ -26,9 +26,9 @@ function command<Options extends object>(
 }
 
 const WATCH_NOTES = `
-Every record is printed once, in order, also after a broken connection. An agent keeps a limited
-number of past records; for an older epoch the error names the oldest one that it has. Ctrl-C ends
-the command.
+Each epoch is printed once and in order, even across reconnects. An agent keeps
+a limited history; if --from is older, the error names the oldest epoch it has.
+Press Ctrl-C to stop.
 
 Examples:
   murmur watch --from 1
@@ -40,9 +40,9 @@ function change<Options extends object>(
   ...given: Parameters<typeof command<Changes.ChangeOptions & Options>>
 ): Command {
   return command<Changes.ChangeOptions & Options>(...given)
-    .option('--dry-run', 'print what would happen, and change nothing')
+    .option('--dry-run', 'show the effect without changing anything')
     .addOption(
-      new Option('--wait', 'return when the ring has settled, and say what it waits for').conflicts(
+      new Option('--wait', 'wait until the change is complete, showing progress').conflicts(
         'dryRun',
       ),
     )
@@ -50,28 +50,28 @@ function change<Options extends object>(
 
 /** Adds the commands that change the ring, its keyspaces and its settings. */
 export function changeCommands(program: Command, context: CommandContext): void {
-  const cluster = program.command('cluster').description('the ring as a whole')
+  const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
   command<Pick<Changes.ChangeOptions, 'wait'>>(
     cluster,
     'bootstrap',
-    'found the ring with those who are here now',
+    'create the ring from the agents that are up',
     (changes, options) => changes.found(options, context),
   )
-    .option('--wait', 'return when the ring is there, which takes a few seconds')
+    .option('--wait', 'wait until the ring exists')
     .addHelpText('after', FOUND_NOTES)
   cluster
     .command('join-token')
-    .description('show the line with which further hosts join')
-    .addOption(new Option('--api <HOST:PORT>', 'an agent of this host; a URL or a name such as n2'))
-    .option('-q, --quiet', 'the code alone')
-    .option('--json', 'as JSON: { code, cluster, seeds }')
+    .description('print the join token for new hosts')
+    .addOption(new Option('--api <HOST:PORT>', 'agent on this host: address, URL or name'))
+    .option('-q, --quiet', 'print only the join token')
+    .option('--json', 'print JSON: { code, cluster, seeds }')
     .addOption(
-      new Option('--exchange', 'give the cluster a new key, which ends the code').conflicts(
+      new Option('--exchange', 'rotate the cluster key, which revokes the token').conflicts(
         'first',
       ),
     )
-    .option('--first <HOST:PORT,...>', 'make a code for a cluster that these hosts are to begin')
-    .option('--cluster <NAME>', 'the name of that cluster')
+    .option('--first <HOST:PORT,...>', 'create a token for a new cluster with these seeds')
+    .option('--cluster <NAME>', 'name of the new cluster (with --first)')
     .addHelpText('after', CODE_NOTES)
     .action(async (options: CodeOptions) => {
       const { showCode } = await import('./join-code.js')
@@ -79,12 +79,12 @@ export function changeCommands(program: Command, context: CommandContext): void 
     })
   cluster
     .command('recover')
-    .description('offline, after a majority is lost for good: continue with the survivors')
-    .requiredOption('--data-dir <DIR>', 'of a survivor whose agent is stopped')
-    .option('--survivors <NODES>', 'names or host ids, with commas: all others are given up')
-    .option('--out <FILE>', 'where to put the record that the other survivors need')
-    .option('--use <FILE>', 'on each other survivor: the record that was made on the first')
-    .option('--yes', 'do it; without --yes, --survivors only says what would be given up')
+    .description('recover offline after a permanent loss of quorum')
+    .requiredOption('--data-dir <DIR>', 'data directory of a stopped surviving node')
+    .option('--survivors <NODES>', 'comma-separated names or host IDs; all other nodes are removed')
+    .option('--out <FILE>', 'write the recovery file for the other survivors here')
+    .option('--use <FILE>', 'apply the recovery file from the first survivor')
+    .option('--yes', 'apply the recovery; without it, only show what would be lost')
     .addHelpText('after', RECOVER_NOTES)
     .action(async (options: RecoverOptions) => {
       const { recover } = await import('./recover.js')
@@ -94,10 +94,10 @@ export function changeCommands(program: Command, context: CommandContext): void 
   command(
     program,
     'join',
-    'let the asked agent contact others; without a ring it then joins theirs',
+    'make the agent contact seeds, and join their ring if it has none',
     (changes, options, seeds) => changes.join(seeds, options, context),
   )
-    .argument('<seeds...>', 'HOST:PORT of agents to meet')
+    .argument('<seeds...>', 'gossip addresses (HOST:PORT) of other agents')
     .addHelpText('after', '\nExamples:\n  murmur join 10.0.0.2:7946 --api 10.0.0.9:7980\n')
   memberCommands(program, context)
   movementCommands(program, context)
@@ -107,40 +107,40 @@ export function changeCommands(program: Command, context: CommandContext): void 
 
 /** Adds the commands that say what is under way, agreed on and wrong. */
 export function reportCommands(program: Command, context: CommandContext): void {
-  command(program, 'moves', 'movements and intents under way', (changes, options) =>
+  command(program, 'moves', 'list range movements and pending ring changes', (changes, options) =>
     changes.moves(options, context),
   )
   command(
     program,
     'describecluster',
-    'the agreed state of the ring, and which nodes hold it',
+    'show the ring metadata and whether all nodes agree on it',
     (changes, options) => changes.describe(options, context),
   )
   command<{ from?: string }>(
     program,
     'watch',
-    'every record of the ring, in order, as they are agreed on',
+    'stream ring changes, one line per epoch',
     (changes, options) => changes.watch(options, context),
   )
-    .option('--from <EPOCH>', 'begin with this one; the present one when absent')
+    .option('--from <EPOCH>', 'first epoch to print (default: the current one)')
     .addHelpText('after', WATCH_NOTES)
   command<{ exitCode?: true }>(
     program,
     'doctor',
-    'what blocks or endangers the ring',
+    'diagnose cluster problems and suggest fixes',
     (changes, options) => changes.doctor(options, context),
   )
-    .option('--exit-code', 'end with 1 when something is grave')
+    .option('--exit-code', 'exit with 1 if there is a critical finding')
     .addHelpText('after', DOCTOR_NOTES)
 }
 
 const DOCTOR_NOTES = `
-A grave finding is marked !!: it stops the ring or loses data, now or with the next failure. Every
-finding has a stable code; the runbook says what the code means and what to do.
+A critical finding blocks the ring or loses data, now or at the next failure.
+Every finding has a stable code, which the runbook explains.
 
 Examples:
   murmur doctor
-  murmur doctor --exit-code > /dev/null || echo 'see to the cluster'
+  murmur doctor --exit-code > /dev/null || echo 'check the cluster'
   murmur doctor --json | jq -r '.findings[].code'
 `
 
@@ -149,16 +149,16 @@ function memberCommands(program: Command, context: CommandContext): void {
   change<{ force?: true }>(
     program,
     'decommission',
-    'give the ranges of a live node to others; it then ends',
+    "stream a live node's data to others, then remove and stop it",
     (changes, options, [node]) =>
       changes.changeRing({ kind: 'leave', node, force: options.force === true }, options, context),
   )
-    .argument('[node]', 'name or host id; the asked agent itself when absent')
-    .option('--force', 'even if copies or racks become too few')
+    .argument('[node]', 'name or host ID (default: the contacted agent)')
+    .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
   change<{ acceptDataLoss?: true }>(
     program,
     'remove',
-    'remove dead nodes; the others copy their rows',
+    'remove dead nodes and re-replicate their data',
     (changes, options, nodes) =>
       changes.changeRing(
         { kind: 'remove', nodes: [...nodes], acceptDataLoss: options.acceptDataLoss === true },
@@ -166,13 +166,13 @@ function memberCommands(program: Command, context: CommandContext): void {
         context,
       ),
   )
-    .argument('<nodes...>', 'names or host ids of dead nodes')
-    .option('--accept-data-loss', 'even if a range has no majority left')
+    .argument('<nodes...>', 'names or host IDs of the dead nodes')
+    .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REMOVE_NOTES)
   change<{ by: string; acceptDataLoss?: true }>(
     program,
     'replace',
-    'replace a dead node by a new one that is up',
+    'replace a dead node with a new, running one',
     (changes, options, [node = '']) =>
       changes.changeRing(
         {
@@ -185,22 +185,22 @@ function memberCommands(program: Command, context: CommandContext): void {
         context,
       ),
   )
-    .argument('<node>', 'name or host id of the dead node')
-    .requiredOption('--by <NODE>', 'name or host id of a node that is up and no member yet')
-    .option('--accept-data-loss', 'even if a range has no majority left')
+    .argument('<node>', 'name or host ID of the dead node')
+    .requiredOption('--by <NODE>', 'name or host ID of a running node that has not joined the ring')
+    .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REPLACE_NOTES)
   command(
     program,
     'forget',
-    'forget a dead node that is in no ring',
+    'remove a dead node that is not a ring member from gossip',
     (changes, options, [node = '']) => changes.forget(node, options, context),
   )
-    .argument('<node>', 'name, host id or address')
+    .argument('<node>', 'name, host ID or address')
     .addHelpText('after', FORGET_NOTES)
   command(
     program,
     'cleanup',
-    'say whether old copies are still to be deleted, which happens by itself',
+    'show the status of the automatic cleanup after range movements',
     (changes, options) => changes.cleanup(options, context),
   ).addHelpText('after', CLEANUP_NOTES)
 }
@@ -223,19 +223,19 @@ function movementCommands(program: Command, context: CommandContext): void {
   change(
     program,
     'cancel',
-    'undo a movement, stage by stage, or withdraw a requested change',
+    'roll back a range movement, or cancel a pending change',
     (changes, options, [id = '']) => changes.changeRing({ kind: 'cancel', id }, options, context),
-  ).argument('<id>', 'of the movement or intent, as murmur moves prints it')
+  ).argument('<id>', 'ID of the movement or request, as listed by murmur moves')
 }
 
 function barOf(text: string): number {
   const bar = Number(text)
   if (bar >= 1.001 && bar <= 10) return bar
-  throw new InvalidArgumentError('Give a number from 1.001 to 10, such as 1.05.')
+  throw new InvalidArgumentError('Use a number from 1.001 to 10, such as 1.05.')
 }
 
 function keyspaceCommands(program: Command, context: CommandContext): void {
-  const keyspace = program.command('keyspace').description('keyspaces and their copies')
+  const keyspace = program.command('keyspace').description('manage keyspaces and their replication')
   change<{ replication: string }>(
     keyspace,
     'create',
@@ -245,22 +245,28 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
       return changes.changeRing({ kind: 'create', keyspace, replication }, options, context)
     },
   )
-    .argument('<name>', 'letters, digits and _, at most 48')
-    .requiredOption('--replication <COPIES>', 'dc1=3,dc2=2, or simple:3')
+    .argument('<name>', 'up to 48 letters, digits and underscores')
+    .requiredOption(
+      '--replication <FACTORS>',
+      'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
+    )
   change<{ replication: string }>(
     keyspace,
     'alter',
-    'change the number of copies; new replicas copy the rows first',
+    'change the replication factor, streaming data to new replicas',
     (changes, options, [keyspace = '']) => {
       const replication = changes.replicationOf(options.replication)
       return changes.changeRing({ kind: 'alter', keyspace, replication }, options, context)
     },
   )
-    .argument('<name>', 'of the keyspace')
-    .requiredOption('--replication <COPIES>', 'dc1=3,dc2=2, or simple:3')
-  change(keyspace, 'drop', 'drop a keyspace', (changes, options, [name = '']) =>
+    .argument('<name>', 'keyspace name')
+    .requiredOption(
+      '--replication <FACTORS>',
+      'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
+    )
+  change(keyspace, 'drop', 'drop a keyspace and delete its data', (changes, options, [name = '']) =>
     changes.changeRing({ kind: 'drop', keyspace: name }, options, context),
-  ).argument('<name>', 'of the keyspace')
+  ).argument('<name>', 'keyspace name')
   command(keyspace, 'list', 'list the keyspaces', (changes, options) =>
     changes.keyspaces(options, context),
   )
@@ -270,11 +276,11 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
 function configCommands(program: Command, context: CommandContext): void {
   const config = program
     .command('config')
-    .description('settings of the cluster, and of agents that run')
+    .description('view and change cluster-wide and runtime settings')
   command<SettingOptions>(
     config,
     'get',
-    'one setting, or all',
+    'show one setting, or all',
     async (changes, options, [name]) => {
       const { checkOfCluster, getOfAgent } = await import('./agent-settings.js')
       if (options.node === undefined) {
@@ -284,36 +290,39 @@ function configCommands(program: Command, context: CommandContext): void {
       return getOfAgent(name, options, context)
     },
   )
-    .argument('[name]', 'of the setting; all when absent')
+    .argument('[name]', 'setting name (default: all)')
     .addOption(nodeOption())
   change<SettingOptions>(
     config,
     'set',
-    'change a setting, for all nodes or for one',
+    'change a setting cluster-wide, or on one agent',
     (changes, options, [name = '', value = '']) =>
       configure(changes, name, value, options, context),
   )
-    .argument('<name>', 'of the setting')
-    .argument('<value>', "within its bounds; of an app. setting any text, '' unsets it")
+    .argument('<name>', 'setting name')
+    .argument('<value>', "new value; an app. setting takes any text, and '' unsets it")
     .addOption(nodeOption())
     .addHelpText('after', CONFIG_NOTES)
   change<SettingOptions>(
     config,
     'reset',
-    'go back to the default',
+    'reset a setting to its default',
     (changes, options, [name = '']) => configure(changes, name, undefined, options, context),
   )
-    .argument('<name>', 'of the setting')
+    .argument('<name>', 'setting name')
     .addOption(nodeOption())
-  change(config, 'upgrade', 'turn on the features that all members support', (changes, options) =>
-    changes.changeRing({ kind: 'upgrade' }, options, context),
+  change(
+    config,
+    'upgrade',
+    'raise the feature level to the highest that all members support',
+    (changes, options) => changes.changeRing({ kind: 'upgrade' }, options, context),
   ).addHelpText('after', UPGRADE_NOTES)
 }
 
 function nodeOption(): Option {
   return new Option(
     '--node <NODE>',
-    'of the agent of this node, until it ends: logLevel or copyRate',
+    "runtime setting of this node's agent: logLevel or streamThroughput",
   ).conflicts(['dryRun', 'wait'])
 }
 
@@ -332,10 +341,12 @@ async function configure(
 }
 
 const CONFIG_NOTES = `
-These settings are part of the ring's record, so all nodes use a new value from the same epoch on.
-docs/settings.md lists them. Settings of one agent are flags of murmur agent instead; with --node
-you can change two of them while the agent runs: logLevel and copyRate (MiB a second). Names that
-begin with app. are for your programs: the version of a schema, a switch.
+Cluster-wide settings are stored in the ring metadata, so all nodes switch to a
+new value at the same epoch. docs/settings.md lists them. Names that begin with
+app. are free for your application, for example for a schema version.
+
+Agent settings are flags of murmur agent. With --node, two of them can be
+changed until the agent restarts: logLevel and streamThroughput (MiB/s).
 
 Examples:
   murmur config get
@@ -343,55 +354,59 @@ Examples:
   murmur config set autoReplaceAfter 1800 --dry-run
   murmur config set app.schema 7
   murmur config set logLevel debug --node n3
-  murmur config set copyRate 200 --node n3
-  murmur config reset copyRate --node n3
+  murmur config set streamThroughput 200 --node n3
+  murmur config reset streamThroughput --node n3
 `
 
 const UPGRADE_NOTES = `
-A new release may support changes of the ring that an older one does not. They are used only after
-this command has raised the feature level. First upgrade one node after another (murmur drain
---if-safe, then start the new release); murmur watch shows what each node supports. An agent that
-is too old for --if-safe refuses it, and says what to check before you drain it. Until you raise
-the level, a node can go back to the older release, except if the newer one has added checksums to
-its rows (docs/data.md). Afterwards an older release stays at its last record, and murmur doctor on
-that node says so.
+Features that older versions do not support stay off until this command raises
+the feature level. First upgrade the nodes one at a time: run murmur drain
+--if-safe, then start the new version. An agent that is too old for --if-safe
+rejects it and lists what to check instead. murmur describecluster shows the
+version of each node.
+
+Until you raise the level, a node can be downgraded, unless the new version has
+added checksums to its rows. Raising the level cannot be undone: an older
+version then stops following the ring, which murmur doctor reports on that node.
 
 Example:
   murmur config upgrade --dry-run
 `
 
 const FOUND_NOTES = `
-Every agent that is up now and has no ring becomes a member; later ones join by themselves. All of
-them first store a promise, so that two halves of a network cannot found two rings that share a
-node. Agents that are started with --expect N found the ring by themselves once all N are there.
+Every agent that is up and has no ring becomes a member; later ones join
+automatically. Each first persists its vote, so the two sides of a partition
+cannot bootstrap two rings that share a node. Agents started with --expect N
+bootstrap automatically once all N are up.
 
 Example:
-  murmur cluster found --wait
+  murmur cluster bootstrap --wait
 `
 
 const CODE_NOTES = `
-The code has addresses, the name and the key of the cluster, so keep it secret. A host needs it
-only until it has joined. The code works until the key is exchanged. The command reads the key from
-the keyring on this host, so run it as the user of the agent; agents never send their keys.
+The join token contains seed addresses, the cluster name and the cluster key, so
+keep it secret. A host needs it only until it has joined, and it is valid until
+the key is rotated. Agents never send their keys: this command reads the keyring
+on this host, so run it as the agent's user.
 
 Examples:
-  murmur cluster code
-  sudo murmur cluster code --quiet > join      murmur agent --join join, on the next host
-  murmur cluster code --exchange
-  murmur cluster code --first 10.0.0.1:7946,10.0.0.2:7946 --cluster orders
+  murmur cluster join-token
+  sudo murmur cluster join-token --quiet > join    then: murmur agent --join join
+  murmur cluster join-token --exchange
+  murmur cluster join-token --first 10.0.0.1:7946,10.0.0.2:7946 --cluster orders
 `
 
 const RECOVER_NOTES = `
-If a majority of the voters can come back, start them instead: then nothing is lost. Otherwise
+If a quorum of the ring voters can be restarted, do that instead: it loses no
+data. Otherwise:
 
-  1. find the survivor with the highest epoch (murmur info), and stop the agents of all survivors;
-  2. run this command there, and then on each other survivor with --use;
-  3. start the agents of all survivors.
+  1. Find the survivor with the highest epoch (murmur info). Stop all survivors.
+  2. Run this command on that node, then on each other survivor with --use.
+  3. Start all survivors.
 
-The survivors continue as a new ring with a new cluster id, so nodes that are given up can never
-merge back. The survivors then copy what is left of the lost copies, as after a removal: murmur
-moves. If most voters of the locks are given up, all locks begin anew, and none is granted for a
-minute.
+The survivors continue with a new cluster ID, so the removed nodes can never
+rejoin. They then re-replicate the remaining data, which murmur moves shows.
+Lock state is reset, and no locks are granted for one minute.
 
 Examples:
   murmur cluster recover --data-dir /var/lib/murmur --survivors n1,n2 --out ring.record
@@ -400,29 +415,31 @@ Examples:
 `
 
 const REPLACE_NOTES = `
-Usually you start the new agent with murmur agent --replace NODE instead, which does the same. The
-new node must be in the same datacenter and rack, and must not have joined the ring yet.
+It is usually simpler to start the new agent with murmur agent --replace NODE,
+which has the same effect. The new node must be in the same datacenter and rack,
+and must not have joined the ring yet.
 
 Examples:
   murmur replace n3 --by n9 --dry-run
 `
 
 const FORGET_NOTES = `
-No agent lists the node any more. If it starts again, it is back as before. A member of a ring owns
-ranges, so it cannot be forgotten: use murmur remove.
+All agents stop listing the node. If it starts again, it reappears. A ring
+member owns token ranges and cannot be forgotten: use murmur remove instead.
 
 Examples:
   murmur forget n3
 `
 
 const CLEANUP_NOTES = `
-After ranges have moved, each node deletes its old copies by itself, once the new owners have
-confirmed and dropGrace has passed. This command only says what the deletion waits for.
+After a range movement, each node deletes the data that it no longer owns, once
+the new replicas have confirmed the change and cleanupDelay has passed. This
+command deletes nothing; it only shows what the cleanup is waiting for.
 `
 
 const REMOVE_NOTES = `
-A node that still answers is not removed. To replace a dead node by a new one, start the new one
-with murmur agent --replace NODE instead.
+A node that still responds is not removed; use murmur decommission for that. To
+replace a dead node, start the new one with murmur agent --replace NODE instead.
 
 Examples:
   murmur remove n3 --dry-run

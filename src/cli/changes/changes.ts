@@ -18,9 +18,10 @@ import { copiesIn, noCopies } from '../../client/copies.js'
 import { itemOf, questionFor } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import { settled, type SettledRing } from './ring-wait.js'
-import { exactly, type CommandContext } from '../command-context.js'
+import { exactly, printLine, type CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 import { printAnswer } from '../queries/print-answer.js'
+import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
 
 export interface ChangeOptions extends QueryOptions {
   /** Print what would happen, and change nothing. */
@@ -37,7 +38,10 @@ export async function found(
   const given = { body: { kind: 'found' } } as const
   if (options.wait !== true) {
     await printAnswer('POST /v1/changes', given, options, context, ({ next }) => [
-      'The ring is being founded with all agents that are here: `murmur describecluster` shows it soon.',
+      renderMessage(
+        msg`Bootstrapping the ring with all agents that are up. Check ${command('describecluster')} in a few seconds.`,
+        context.out.style,
+      ),
       ...(typeof next === 'string' ? [next] : []),
     ])
     return
@@ -59,7 +63,9 @@ export async function forget(
     { body: { kind: 'forget', node } },
     options,
     context,
-    () => [`${shown(node)} is forgotten by all; if it starts again, they see it again.`],
+    () => [
+      `${shown(node)} was removed from gossip on all agents. It reappears if it starts again.`,
+    ],
   )
 }
 
@@ -80,7 +86,7 @@ export async function changeRing(
     changes.add(change, ids)
     // What helps it to begin is of no use in the end.
     const first = waitsFor !== undefined && next !== undefined
-    if (first) context.err.write(`It waits: ${waitsFor}. ${next}\n`)
+    if (first) context.err.write(`The change is blocked: ${waitsFor}. ${next}\n`)
     const done = doneText(await settled(url, changes, context), options)
     print(done, verbatim(context))
     if (!options.json && !first && next !== undefined) print(next, context)
@@ -91,15 +97,16 @@ export async function changeRing(
     return
   }
   if (!dry) {
-    const when =
-      waitsFor === undefined ? 'it is done as soon as a majority agrees' : `it waits: ${waitsFor}`
-    const besides = next === undefined ? '' : `\n${next}`
-    print(`Accepted; ${when}: \`murmur moves\`.${besides}`, context)
+    const status = waitsFor === undefined ? 'Accepted' : `Accepted, but blocked: ${waitsFor}`
+    const line = msg`${status}. Follow its progress with ${command('moves')}.`
+    print(joinMessages([line, next ?? ''], '\n'), context)
     return
   }
   const seen = allShown(answer)
   if (seen.verdict === 'refused')
-    throw new CommandFailure(`It would be refused: ${sentence(seen.why)} ${seen.next ?? ''}`.trim())
+    throw new CommandFailure(
+      `The change would be rejected: ${sentence(seen.why)} ${seen.next ?? ''}`.trim(),
+    )
   print(outlookLines(allTypedHere(seen, options.api)).join('\n'), verbatim(context))
 }
 
@@ -116,7 +123,10 @@ export async function join(
   context: CommandContext,
 ): Promise<void> {
   await printAnswer('POST /v1/join', { body: { seeds } }, options, context, (_, url) => [
-    `The agent at ${shortUrl(url)} contacts ${seeds.join(', ')}: see \`murmur status\`.`,
+    renderMessage(
+      msg`The agent at ${shortUrl(url)} is contacting ${seeds.join(', ')}. Check the result with ${command('status')}.`,
+      context.out.style,
+    ),
   ])
 }
 
@@ -137,21 +147,23 @@ export async function cleanup(options: QueryOptions, context: CommandContext): P
   const [move] = moves
   const waits =
     move !== undefined
-      ? `the movement ${move.id} (${shown(move.what)}) is under way`
+      ? `range movement ${move.id} (${shown(move.what)}) is in progress`
       : frozen
-        ? 'the ring is frozen'
+        ? 'the ring voters have no quorum'
         : !agreed
-          ? 'not everybody holds the same record yet'
+          ? 'not all nodes have the current epoch yet'
           : undefined
   if (waits !== undefined)
-    throw new CommandFailure(`Old copies are kept, ${waits}: \`murmur moves\`.`)
+    throw new CommandFailure(msg`Cleanup is postponed because ${waits}. See ${command('moves')}.`)
   const away = shown(unreachable.join(', '))
   const kept =
-    away === '' ? '' : `; those of ranges that ${away} is to hold are kept until it is back`
+    away === ''
+      ? ''
+      : `. Ranges that moved to unreachable nodes (${away}) are kept until those are up`
   const done =
     cleaned === epoch && epoch !== null
-      ? `the asked node has no rows that belong to others at epoch ${epoch}`
-      : 'old copies are deleted by themselves after dropGrace'
+      ? `this node holds no data that it does not own at epoch ${epoch}`
+      : 'data that a node no longer owns is deleted automatically after cleanupDelay'
   print(`Nothing to do: ${done}${kept}.`, context)
 }
 
@@ -191,8 +203,8 @@ export async function watch(
   for await (const { kind, data } of followUntilStopped(context, { url, path })) {
     if (kind === 'trimmed')
       throw new CommandFailure(
-        `The agent at ${shortUrl(url)} was behind and skipped records (${data}): ` +
-          'watch another one with --api, from the epoch after the last you saw.',
+        `The agent at ${shortUrl(url)} fell behind and skipped epochs (${data}). ` +
+          'Watch another agent with --api, and use --from to continue after the last epoch shown.',
       )
     const answer = checked(parsedJson(data), itemOf('GET /v1/watch'), url, path)
     print(options.json ? data : watchLine(allShown(answer)), verbatim(context))
@@ -222,17 +234,20 @@ export async function doctor(
   if (options.exitCode === true && !well) throw new CommandFailure('')
 }
 
-function print(text: string, { out }: CommandContext): void {
-  out.write(`${text}\n`)
+function print(text: MessageText, { out }: CommandContext): void {
+  printLine(out, text)
 }
 
 function unknownSetting(name: string, { settings }: ConfigAnswer): CommandFailure {
   if (isOwn(name))
-    return new CommandFailure(`${name} is not set: \`murmur config set ${name} VALUE\` sets it.`)
+    return new CommandFailure(
+      msg`${name} is not set. Set it with ${command('config set', name, 'VALUE')}.`,
+    )
   const names = settings.map((each) => each.name)
   const near = nearest(name, names)
-  const meant = near === undefined ? `there are ${names.join(', ')}` : `did you mean ${near}?`
-  return wrongUse(`There is no setting ${name}: ${meant}`)
+  const meant =
+    near === undefined ? `Valid settings: ${names.join(', ')}.` : `Did you mean ${near}?`
+  return wrongUse(`Unknown setting ${name}. ${meant}`)
 }
 
 /** What `--replication` says, as the API takes it. @param text `dc1=3,dc2=2`, or `simple:3` */

@@ -7,16 +7,16 @@ import { inviting, joinCodeText, type JoinCode } from '../../agent/keys/join-cod
 import { keyLabel, newKey, type Key } from '../../agent/keys/keyring.js'
 import { OperatorError } from '../../agent/failure.js'
 import { ownSettings } from '../../agent/configuration/settings.js'
-import { shellWord } from '../../base/shell-word.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { DATA_FACT } from '../../cluster/changes/copy-fact.js'
 import { DATA_FLAGS, unkeyed, unsealed } from '../../cluster/reports/start-flags.js'
 import { ask } from '../client/api.js'
-import type { CommandContext } from '../command-context.js'
+import { printLine, type CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { addKey } from '../key/keyring-work.js'
 import { targetOf } from '../local/target.js'
 import type { QueryOptions } from '../asking.js'
+import { command, msg, remoteCommand } from '../../base/message.js'
 
 export interface CodeOptions extends QueryOptions {
   readonly quiet?: true
@@ -26,31 +26,32 @@ export interface CodeOptions extends QueryOptions {
   readonly cluster?: string
 }
 
-const EXCHANGING = `All agents get a new key, and the old code ends once all of them encrypt with it: \`murmur key status\`
-shows the progress. The exchange waits for members of the ring that are down. Then \`murmur cluster code\` shows the new code.`
+const EXCHANGING = msg`Rotating the cluster key. The old join token stops working once all agents
+  use the new key, which waits for ring members that are down. Follow the progress with
+  ${command('key status')}, then get the new token with ${command('cluster join-token')}.`
 
-const BY_HAND = `The old code still works: the keyring has a new key now, but agents exchange only keys that they keep in their
-data directories. Give the file to all agents, and take the steps that \`murmur key status\` names.`
+const BY_HAND = msg`The old join token still works. The keyring file has a new key, but agents rotate
+  keys automatically only if the keyring is in their data directory. Copy the file to all agents,
+  then follow the steps shown by ${command('key status')}.`
 
 /** Prints a join code, or with --exchange gives the cluster a new key. */
 export async function showCode(options: CodeOptions, context: CommandContext): Promise<void> {
   if (options.cluster !== undefined && options.first === undefined)
-    context.err.write(
-      '--cluster does nothing without --first: --api names the agent that is asked.\n',
-    )
+    context.err.write('--cluster is ignored without --first. Use --api to choose the agent.\n')
   const { code, ownKeys, flags } =
     options.first === undefined
       ? await codeOfCluster(options, context)
       : { code: codeOfNewCluster(options), ownKeys: true, flags: [] }
   const isByHand = options.exchange === true && !ownKeys
-  if (isByHand) context.err.write(`${BY_HAND}\n`)
+  if (isByHand) printLine(context.err, BY_HAND)
   // The code of the key that is replaced is none to give away.
   const text = options.exchange ? null : joinCodeText(code)
   const { cluster, seeds } = code
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)
-  else if (text === null) context.out.write(isByHand ? '' : `${EXCHANGING}\n`)
-  else if (options.quiet) context.out.write(`${text}\n`)
+  else if (text === null) {
+    if (!isByHand) printLine(context.out, EXCHANGING)
+  } else if (options.quiet) context.out.write(`${text}\n`)
   else context.out.write(`${inviting(text, flags).join('\n')}\n`)
 }
 
@@ -78,10 +79,10 @@ async function codeOfCluster(options: CodeOptions, context: CommandContext): Pro
     of?.facts.find(({ key }) => key === wanted)?.text ?? ''
   const flags = [DATA_FLAGS[fact(DATA_FACT)] ?? []].flat()
   if (keyring === null) {
-    const words = ['--seeds', address, ...unkeyed(cluster, [address]), ...flags].map(shellWord)
+    const words = ['--seeds', address, ...unkeyed(cluster, [address]), ...flags]
     throw new CommandFailure(
-      `The cluster ${cluster} has no keys, so there is no code: further hosts join with ` +
-        `\`murmur agent ${words.join(' ')}\`. docs/security.md gives it keys.`,
+      msg`Cluster ${cluster} is not encrypted, so it has no join token. New hosts join with
+ ${remoteCommand('agent', ...words)}. See docs/security.md to turn on encryption.`,
     )
   }
   const { clusterId } = await ask(url, 'GET /v1/status', {})
@@ -107,15 +108,14 @@ async function sealingKey(keyring: string, name: string): Promise<Key> {
     if (!(error instanceof OperatorError)) throw error
     if (error.code === 'keyring.missing') throw elsewhere(keyring, name)
     throw new CommandFailure(
-      `${error.message} Run this as the user of the agent, or with sudo: whoever reads the keys is a member.`,
+      `${error.message} Run this command as the agent's user or with sudo, because the keys grant cluster membership.`,
     )
   }
 }
 
 function elsewhere(keyring: string, name: string): CommandFailure {
   return new CommandFailure(
-    `The keys of ${name} are in ${keyring} on its host, and no agent sends them: run this ` +
-      'there.',
+    `The keys of ${name} are in ${keyring} on its own host, and agents never send them. Run this command on that host.`,
   )
 }
 
@@ -128,8 +128,8 @@ function codeOfNewCluster({
   const problem = [
     ...seeds.map((seed) => ownSettings.seeds.problem(seed)),
     ownSettings.cluster.problem(cluster),
-    seeds.length === 0 ? 'is empty, give HOST:PORT,...' : undefined,
+    seeds.length === 0 ? '--first is empty; expected HOST:PORT,...' : undefined,
   ].find((each) => each !== undefined)
-  if (problem !== undefined) throw wrongUse(`A code cannot be made: ${problem}.`)
+  if (problem !== undefined) throw wrongUse(`Cannot create a join token: ${problem}.`)
   return { cluster, seeds, key: newKey([]) }
 }

@@ -5,7 +5,7 @@
 import { listed } from '../../base/listed.js'
 import { sentence } from '../../base/sentence.js'
 import { errorText } from '../../base/thrown.js'
-import { shellWord } from '../../base/shell-word.js'
+import { remoteCommand } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import { readFile } from 'node:fs/promises'
 import { openStopped, type StoppedNode } from '../../agent/disk/recovering.js'
@@ -40,9 +40,13 @@ export interface RecoverOptions {
 /** Makes the record of the survivors on the first of them, or with --use takes it on another one. */
 export async function recover(options: RecoverOptions, context: CommandContext): Promise<void> {
   if ((options.survivors === undefined) === (options.use === undefined))
-    throw wrongUse('Give --survivors on the first survivor, and --use FILE on each other one.')
+    throw wrongUse(
+      'Specify either --survivors (on the first survivor) or --use FILE (on each of the others).',
+    )
   if (options.survivors !== undefined && options.out === undefined)
-    throw wrongUse('Give --out FILE too: the other survivors need the record that is made.')
+    throw wrongUse(
+      '--survivors needs --out FILE, for the recovery file that the other survivors use.',
+    )
   const node = await openStopped(options.dataDir)
   const say = (lines: readonly string[]): void => {
     context.out.write(`${lines.map(shown).join('\n')}\n`)
@@ -63,7 +67,7 @@ async function makeRecord(node: StoppedNode, options: RecoverOptions, say: Say):
   const survivors = [...new Set(named.map((called) => idOf(record, called)))]
   if (!survivors.includes(node.hostId)) {
     const name = nameIn(record.record, node.hostId)
-    throw wrongUse(`${options.dataDir} is that of ${name}, which is none of the survivors: add it.`)
+    throw wrongUse(`${options.dataDir} belongs to ${name}, which is missing from --survivors.`)
   }
   const made = recoverRing(record, survivors)
   if (made.kind === 'refused') throw new CommandFailure(`${sentence(made.why)} ${made.next}`)
@@ -71,27 +75,28 @@ async function makeRecord(node: StoppedNode, options: RecoverOptions, say: Say):
   const running = await answering(record, made.lost)
   if (running.length > 0)
     say([
-      `Take care: ${listed(running)} ${running.length === 1 ? 'runs' : 'run'}, and would go on in the old ring, beside this one. Mend the network ` +
-        'or the keyring between these hosts instead, or stop them for good first.',
+      `Warning: ${listed(running)} ${running.length === 1 ? 'is' : 'are'} still running and would continue the old ring (split brain). ` +
+        'Fix the network or the keyring between these hosts instead, or stop those nodes permanently first.',
     ])
   const { out = '' } = options
   if (options.yes !== true)
     throw new CommandFailure(
       running.length > 0
-        ? `Nothing was changed: recover nothing as long as ${listed(running, 'or')} runs.`
-        : 'Nothing was changed: repeat it with --yes to give all that up.',
+        ? `Nothing was changed. Do not recover while ${listed(running, 'or')} is running.`
+        : 'Nothing was changed. Repeat the command with --yes to accept this loss.',
     )
   await writeWhole(out, made.sealed.bytes).catch((thrown: unknown) => {
-    throw new CommandFailure(`${out} cannot be written (${errorText(thrown)}): give another --out.`)
+    throw new CommandFailure(
+      `Cannot write ${out} (${errorText(thrown)}). Choose another path for --out.`,
+    )
   })
   await node.replace(made.sealed)
   say([
-    `This node continues at epoch ${made.sealed.record.epoch} of the ring ` +
-      `${idText(made.sealed)}.`,
+    describeResult(made.sealed),
     survivors.length === 1
       ? 'Next: start its agent.'
-      : `Next: copy ${out} to each other survivor, and run there murmur cluster recover --data-dir DIR --use ${shellWord(out)}. Then start them all.`,
-    'Keep the data directories of all nodes, also of those given up, until you have checked your rows.',
+      : `Next: copy ${out} to each of the other survivors and run ${remoteCommand('cluster recover --data-dir DIR --use', out).text} there. Then start all survivors.`,
+    'Keep the data directories of all nodes, including the removed ones, until you have verified your data.',
   ])
 }
 
@@ -106,15 +111,21 @@ async function answering({ record }: EncodedRecord, lost: readonly string[]): Pr
 
 async function useRecord(node: StoppedNode, path: string, say: Say): Promise<void> {
   const bytes = await readFile(path).catch((thrown: unknown) => {
-    throw new CommandFailure(`${path} cannot be read (${errorText(thrown)}).`)
+    throw new CommandFailure(`Cannot read ${path} (${errorText(thrown)}).`)
   })
   const sealed = decodeRecord(new Uint8Array(bytes))
   if (sealed === undefined)
-    throw new CommandFailure(`${path} is no record: copy what --out wrote, byte for byte.`)
+    throw new CommandFailure(
+      `${path} is not a recovery file. Use an exact copy of the file that --out wrote.`,
+    )
   const refused = mayAdopt(node.record, sealed, node.hostId)
   if (refused !== undefined) throw new CommandFailure(`${sentence(refused.why)} ${refused.next}`)
   await node.replace(sealed)
-  say([`This node continues at epoch ${sealed.record.epoch} of the ring ${idText(sealed)}.`])
+  say([describeResult(sealed)])
+}
+
+function describeResult(sealed: EncodedRecord): string {
+  return `Recovered: this node is now at epoch ${sealed.record.epoch} of ring ${idText(sealed)}.`
 }
 
 function recoveryLines({ record, digest }: EncodedRecord, lost: readonly string[]): string[] {
@@ -122,15 +133,13 @@ function recoveryLines({ record, digest }: EncodedRecord, lost: readonly string[
   const rows = givenUp(record, lost).map(({ keyspace, ranges, gone, thin }: KeyspaceLoss) => [
     ...[keyspace, String(ranges), String(gone), String(thin)],
   ])
-  const head = ['Keyspace', 'Ranges', 'No copy left', 'No majority left']
+  const head = ['Keyspace', 'Ranges', 'All replicas lost', 'Quorum lost']
   return [
     `Ring ${idText({ record, digest })} at epoch ${record.epoch}.`,
-    `Given up for good: ${names}. If they come back, they belong to another ring.`,
-    ...(record.moves.length === 0
-      ? []
-      : [`Undone: ${record.moves.length} movements that were under way.`]),
+    `Nodes to remove permanently: ${names}. They can never rejoin this ring.`,
+    ...(record.moves.length === 0 ? [] : [`Range movements to roll back: ${record.moves.length}.`]),
     ...(rows.length === 0 ? [] : ['', ...tableLines([head, ...rows]), '']),
-    'Writes that only those nodes had are lost.',
+    'Writes that reached only the removed nodes are lost.',
   ]
 }
 
@@ -141,11 +150,11 @@ function idOf({ record }: EncodedRecord, called: string): string {
   if (only !== undefined) {
     const ids = found.map(({ hostId, address }) => `${hostId} at ${address}`).join(', ')
     throw wrongUse(
-      `${found.length} members are called ${called}. Give the host id of the one that is meant: ${ids}.`,
+      `${found.length} members are named ${called}. Specify one by its host ID: ${ids}.`,
     )
   }
   const names = record.members.map(({ name }) => name).join(', ')
-  throw wrongUse(`${found.length} members are called ${called}: there are ${names}.`)
+  throw wrongUse(`No member is named ${called}. The members are ${names}.`)
 }
 
 function idText({ record, digest }: Pick<EncodedRecord, 'record' | 'digest'>): string {

@@ -14,6 +14,7 @@ import { ask, isUnanswered, SILENT_LOOKS } from '../client/api.js'
 import { follow } from '../client/follow.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
+import { command, msg } from '../../base/message.js'
 
 /** Between two looks at the ring. */
 const PAUSE_MS = 250
@@ -83,7 +84,9 @@ export async function settled(
       said = waits ?? said
       await pause(pauseMs, stop.signal)
     }
-    throw new CommandFailure('Not waiting any longer; the change continues: `murmur moves`.')
+    throw new CommandFailure(
+      msg`Stopped waiting. The change continues; follow it with ${command('moves')}.`,
+    )
   } finally {
     forget()
     stop.abort()
@@ -121,35 +124,51 @@ const NOTHING: UnderWay = { moves: [], intents: [], frozen: false }
 
 /** What the ring waits for; undefined where it has settled. */
 function whatFor({ moves, intents, frozen }: UnderWay, agreed: boolean): string | undefined {
-  if (frozen) return 'The ring is frozen: no majority of the voters is there.'
+  if (frozen) return 'Blocked: the ring voters have no quorum.'
   const [move] = moves
   if (move !== undefined) {
     const others = moves.length === 1 ? '' : ` (and ${moves.length - 1} more)`
-    return `${move.what}, ${move.stage}: ${move.waitsFor ?? 'goes on'}${others}`
+    const stage = STAGES.get(move.stage) ?? move.stage
+    const detail = move.waitsFor === null ? '' : `, ${move.waitsFor}`
+    return `${asCommand(move.what)}: ${stage}${detail}${others}`
   }
   const [intent] = intents
-  if (intent !== undefined) return `intent ${intent.id}: ${intent.why}`
-  return agreed ? undefined : 'not everybody holds the new record yet'
+  if (intent !== undefined)
+    return `${asCommand(intent.what) || 'request'} (${intent.id}): ${intent.why}`
+  return agreed ? undefined : 'Waiting for all nodes to apply the new epoch.'
+}
+
+const STAGES = new Map([
+  ['prepare', 'streaming to the new replicas'],
+  ['read-new', 'switching reads to the new replicas'],
+  ['back', 'rolling back'],
+])
+
+/** The API calls a decommission `leave`, which on the command line is a different command. */
+function asCommand(what: string): string {
+  return what.replace(/^leave /, 'decommission ')
 }
 
 function notFounded(): CommandFailure {
-  return new CommandFailure('The ring is not founded yet: `murmur doctor` says what it waits for.')
+  return new CommandFailure(
+    msg`The ring has not been bootstrapped yet. Run ${command('doctor')} to see why.`,
+  )
 }
 
 /** @param before the epoch when the change was asked for */
 function notDone({ outcome, epoch, why }: ChangeEnd, before: number): CommandFailure {
   if (outcome === 'withdrawn' && epoch === before)
     return new CommandFailure(
-      `Nothing changed: the ring is still at epoch ${epoch}. Perhaps it was as you want it ` +
-        'already; otherwise `murmur doctor` and --dry-run say what prevents the change.',
+      msg`Nothing changed: the ring is still at epoch ${epoch}. It may already be in the requested
+ state; otherwise ${command('doctor')} and --dry-run show what prevents the change.`,
     )
   const said =
     outcome === 'done'
-      ? 'It was done before it could be cancelled'
+      ? 'The change completed before it could be cancelled'
       : outcome === 'unknown'
-        ? 'It is not known whether it was done'
-        : 'It was not done'
+        ? 'The outcome of the change is unknown'
+        : 'The change was not applied'
   return new CommandFailure(
-    `${said}: ${shown(why.join('; '))} (epoch ${epoch}). \`murmur status\` shows how the ring is now.`,
+    msg`${said}: ${shown(why.join('; '))} (epoch ${epoch}). Run ${command('status')} to see the current ring.`,
   )
 }

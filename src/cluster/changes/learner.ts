@@ -57,7 +57,7 @@ const CONFIRM_ROUNDS = 3
 const OFFERS_MAX = 4
 /** Why a record cannot be read here, as far as this program can tell. */
 export const TOO_OLD =
-  'this program cannot read the record that was chosen: run a newer murmur here'
+  'this version cannot decode the new ring metadata; upgrade murmur on this node'
 /** Most other rings remembered; further ones are ignored. */
 const FOREIGNERS_MAX = 64
 /** Gossip tells of each agent of another ring every half a minute. */
@@ -243,7 +243,7 @@ export class Learner {
     // A late answer may have records from before this node joined.
     if (!held.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
     const reason =
-      'this node left the ring, or was removed, so long ago that the ring has forgotten it'
+      'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
     this.voter.muteForGood(reason)
     this.outbox.event({ kind: 'ring.refused', wish: 'join', reason, steps: [{ do: 'join' }] })
   }
@@ -458,8 +458,8 @@ export class Learner {
   private muteIfForgotten({ record }: EncodedRecord): void {
     if (memberOf(record, this.self) === undefined) return
     this.voter.muteForGood(
-      `this node is a member at epoch ${record.epoch}, its disk knows of no ring: an old copy, ` +
-        'replace the node',
+      `stale disk: this node is a ring member at epoch ${record.epoch}, but its disk has no ring ` +
+        'metadata; replace the node',
     )
   }
 

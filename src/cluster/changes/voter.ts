@@ -221,8 +221,8 @@ export class RingVoter {
   seen(told: Stored, held: number): void {
     if (told.epoch <= held && told.ballots <= this.ballots) return
     this.muteForGood(
-      `others have seen this node at epoch ${told.epoch}, its disk holds ${held}: ` +
-        'an old copy, replace the node',
+      `stale disk: peers have seen this node at epoch ${told.epoch} with ${told.ballots} votes, ` +
+        `but its disk has epoch ${held} and ${this.ballots} votes; replace the node`,
     )
   }
 

@@ -47,13 +47,13 @@ test('its log tells requests by their ids from debug on, until it is as it was s
     fetch(`http://${agent.api}/livez`, { headers: { 'x-request-id': id } })
   await ask('unheard')
   expect(await murmur('config set log-level debug --node n1')).toBe(
-    'logLevel of n1 is debug until its agent ends.\n',
+    'logLevel on n1 is debug until the agent restarts.\n',
   )
   expect((await ask('of-mine')).headers.get('x-request-id')).toBe('of-mine')
   expect((await ask('no id')).headers.get('x-request-id')).toMatch(/^[0-9a-f]{16}$/)
   await until(() => /debug Request of-mine: GET \/livez, 200 after \d+ ms/.test(logged), 'the line')
   expect(await murmur('config reset logLevel --node n1')).toBe(
-    'logLevel of n1 is info again, as it was started.\n',
+    'logLevel on n1 is info again, its value at startup.\n',
   )
   await ask('unheard')
   expect(logged).not.toContain('unheard')
