@@ -61,7 +61,7 @@ export function describeTradeOffs(results: Results): string[] {
   }
   if (excess('detectionLastMs') < 0 && excess('steadyBytesPerSecond') > 0) {
     tradeOffs.push(
-      `Trade-off: faster detection costs more traffic per node, ${cite('steadyBytesPerSecond')}.`,
+      `Trade-off: faster detection costs traffic, ${cite('steadyBytesPerSecond')} per node.`,
     )
   }
   return tradeOffs

@@ -80,7 +80,7 @@ function placeholder(setting: Setting): string {
     case 'text':
       return ` <${setting.shape}>`
     case 'choice':
-      return ` <${setting.choices.join('|')}>`
+      return hasLongChoices(setting) ? ' <VALUE>' : ` <${setting.choices.join('|')}>`
     case 'flag':
       return ' [true|false]'
     case 'list':
@@ -88,8 +88,15 @@ function placeholder(setting: Setting): string {
   }
 }
 
+/** A longer list of choices would widen the column of flags and squeeze all descriptions. */
+const MAX_CHOICES_COLUMNS = 18
+
+function hasLongChoices(setting: Setting): boolean {
+  return setting.kind === 'choice' && setting.choices.join('|').length > MAX_CHOICES_COLUMNS
+}
+
 function helpOf(setting: Setting): string {
-  const range = setting.kind === 'number' ? [validRange(setting)] : []
+  const range = setting.kind === 'number' || hasLongChoices(setting) ? [validRange(setting)] : []
   const usual = String(setting.default)
   const notes = [...range, ...(usual === '' ? [] : [`default ${usual}`])]
   return notes.length === 0 ? setting.why : `${setting.why} (${notes.join('; ')})`

@@ -1,5 +1,6 @@
 /** `murmur settings`: renders the declarations as text, as JSON, or as the page docs/settings.md. */
 import { documentedName, flagName, validRange, variableOf, type Setting } from '../base/settings.js'
+import { command } from '../base/message.js'
 import { liveSettings } from '../agent/configuration/live-settings.js'
 import { ownSettings } from '../agent/configuration/settings.js'
 import { clusterSettings } from '../cluster/cluster-settings.js'
@@ -42,7 +43,7 @@ export function settingsPage(): string {
 <!-- Generated from the settings' declarations. Edit those, then run: npm run references -->
 
 Each agent setting is a key in the \`--config\` file (\`dataDir\`), an environment variable
-(\`MURMUR_DATA_DIR\`) and a flag of \`murmur agent\` (\`--data-dir\`). Flags override variables, and
+(\`MURMUR_DATA_DIR\`) and a flag of ${command('agent').text} (\`--data-dir\`). Flags override variables, and
 variables override the file. The library takes the same keys as the file. Most clusters need only the
 first table.
 
@@ -50,7 +51,7 @@ first table.
 
 ${agentTable(ownSettings)}
 
-\`murmur config set NAME VALUE --node NODE\` changes ${live} on a running
+${command('config set NAME VALUE --node NODE').text} changes ${live} on a running
 agent, until it restarts.
 
 ## Gossip and failure detection
@@ -68,21 +69,21 @@ ${agentTable(ringSettings)}
 
 ## Cluster-wide settings
 
-These are stored in the ring record. \`murmur config set NAME VALUE\` changes one for all nodes, and
-\`murmur config get\` shows them.
+These are stored in the ring record. ${command('config set NAME VALUE').text} changes one for all nodes, and
+${command('config get').text} shows them.
 
 ${settingsTable(clusterSettings, code)}
 
 ## Application settings
 
-\`murmur config set app.NAME VALUE\` stores a value for your applications, such as a schema version or
+${command('config set app.NAME VALUE').text} stores a value for your applications, such as a schema version or
 a feature flag. All nodes switch to it at the same epoch. It needs feature level 2 or later.
 
 | To | Use |
 |---|---|
-| read it | \`murmur config get\`, or \`agent.settings()['app.NAME']\` |
-| follow changes | \`murmur watch\`, \`/v1/watch\`, or the event \`ring.configured\` |
-| delete it | \`murmur config reset app.NAME\` |
+| read it | ${command('config get').text}, or \`agent.settings()['app.NAME']\` |
+| follow changes | ${command('watch').text}, \`/v1/watch\`, or the event \`ring.configured\` |
+| delete it | ${command('config reset app.NAME').text} |
 
 NAME has 1 to 64 bytes and no spaces. A value is a string of up to ${SETTING_VALUE_BYTES} bytes; all values together
 are limited to 64 KiB.

@@ -3,6 +3,7 @@
  * change for all at one epoch. The record holds what differs from the defaults. Beside them stand settings that users name,
  * such as the schema version of what runs on the cluster.
  */
+import { command } from '../base/message.js'
 import { settle, type Declarations, type Values } from '../base/settings.js'
 import type { ConfigEntry } from './record/record.js'
 
@@ -12,7 +13,7 @@ export const clusterSettings = {
     default: false,
     why:
       'Permanently removes a node that has been down for autoReplaceAfter, and streams its ' +
-      'ranges to other nodes. A node stopped by `murmur leave` or Ctrl-C is not removed.',
+      `ranges to other nodes. A node stopped by ${command('leave').text} or Ctrl-C is not removed.`,
   },
   autoReplaceAfter: {
     kind: 'number',

@@ -1,4 +1,5 @@
 /** Every number of the ring's protocol, with its reason. Times are milliseconds. */
+import { command } from '../base/message.js'
 import type { Declarations, Values } from '../base/settings.js'
 
 export const ringSettings = {
@@ -96,7 +97,7 @@ export const ringSettings = {
     min: 1,
     max: 65536,
     why:
-      'Number of ring epochs kept in memory and on disk. `murmur watch` can resume from the ' +
+      `Number of ring epochs kept in memory and on disk. ${command('watch').text} can resume from the ` +
       'oldest.',
   },
   historyBytes: {

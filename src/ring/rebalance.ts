@@ -42,7 +42,7 @@ export interface Rebalance {
 }
 
 /** Why a ring that is uneven is left alone. */
-export const NOT_EVENER = 'no token moves that were found make the ring more even'
+const NO_IMPROVEMENT = 'no token moves were found that make the ring more even'
 
 /**
  * Moves tokens until no node holds much more than its share. A ring that would not become more even is left alone.
@@ -51,7 +51,7 @@ export const NOT_EVENER = 'no token moves that were found make the ring more eve
  */
 export function rebalance(ring: Ring, replication: Replication, bar = DEFAULT_BAR): Rebalance {
   const found = searchMoves(ring, replication, bar)
-  return isInVain(found, bar) ? nothing(ring, found.before, NOT_EVENER) : found
+  return isInVain(found, bar) ? nothing(ring, found.before, NO_IMPROVEMENT) : found
 }
 
 /** Whether the ring is above the bar, and the search has found nothing that helps. */
@@ -65,14 +65,14 @@ export function searchMoves(ring: Ring, replication: Replication, bar: number): 
   const owned = ownershipOf(before)
   const uneven = imbalanceOf(before, owned)
   if (uneven <= bar) {
-    const reason = `the fullest node holds ${ratio(uneven)} of its rack's mean: within ${ratio(bar)}`
+    const reason = `the fullest node owns ${ratio(uneven)} times its rack's mean, which is within ${ratio(bar)}`
     return nothing(ring, uneven, reason)
   }
   const { ring: levelled, moves } = levelAll(before, bar)
   const after = placed(levelled, replication)
   const ownedAfter = ownershipOf(after)
   const even = imbalanceOf(after, ownedAfter)
-  const reached = even <= bar + 1e-6 ? 'bring' : 'cannot bring more than'
+  const reached = even <= bar + 1e-6 ? 'bring' : 'can only bring'
   const span = `the fullest node from ${ratio(uneven)} to ${ratio(even)} times its rack's mean`
   return {
     ring: levelled,

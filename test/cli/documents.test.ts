@@ -90,7 +90,7 @@ test('every command of docs/coming-from.md is a command here, or is answered wit
       const world = new FakeWorld()
       expect([typed, await run(words, world)]).toEqual([typed, 2])
       const [command] = /(?<=`murmur )[a-z]+/.exec(here) ?? [
-        here === 'none' ? 'There is no' : 'murmur',
+        here === 'none' ? 'no equivalent' : 'murmur',
       ]
       expect([typed, world.err.text]).toEqual([typed, expect.stringContaining(command)])
       expect(world.err.text).not.toContain('did you mean')

@@ -312,7 +312,7 @@ describe('what fingers know from elsewhere', () => {
     expect((await call(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3`')
     expect((await call(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY`')
     expect((await call(['snapshot', 'status', 'x'])).err).toContain('`murmur snapshot list FILE`')
-    expect((await call(['lease', 'grant', '5'])).err).toContain('There is no `lease` here')
+    expect((await call(['lease', 'grant', '5'])).err).toContain('no equivalent of `lease`')
   })
 
   test('flags before the command', async () => {

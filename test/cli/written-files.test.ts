@@ -153,7 +153,7 @@ describe('a file that no parser should be given', () => {
       kind: 'refused',
       problems: [expect.stringContaining(`bad.yaml: ${says}`)],
     })
-    if (says.startsWith('it has')) return
+    if (says.startsWith('it is larger')) return
     expect(await call('simulate bad.yaml')).toBe(2)
     expect(world.err.text).toContain(says)
   })

@@ -2,6 +2,7 @@
  * Every setting of an agent, declared once: from here come the flags, the variables, the keys of
  * the file and `--help`. The protocol's own numbers stand beside them under the same names.
  */
+import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
 import type { Declarations, Setting } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
@@ -119,7 +120,7 @@ export const ownSettings = {
     default: false,
     why:
       'Starts a new cluster: bootstraps a one-node ring and generates an encryption key. ' +
-      '`murmur cluster join-token` then shows how to add hosts. If the data directory already ' +
+      `${command('cluster join-token').text} then shows how to add hosts. If the data directory already ` +
       'belongs to a ring, the node stays in it.',
   },
   join: {
@@ -130,8 +131,8 @@ export const ownSettings = {
     default: '',
     problem: codeProblem,
     why:
-      'Joins a cluster with the secret from `murmur cluster join-token`, or a file that ' +
-      'contains it. Unlike `murmur join` and --seeds, it takes no addresses. The token grants ' +
+      `Joins a cluster with the secret from ${command('cluster join-token').text}, or a file that ` +
+      `contains it. Unlike ${command('join').text} and --seeds, it takes no addresses. The token grants ` +
       'full membership: on a shared host use a file, because other users can see flags.',
   },
   replace: {
@@ -176,7 +177,7 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'File of API tokens, written by `murmur access new` and reloaded on change. Without it ' +
+      `File of API tokens, written by ${command('access new').text} and reloaded on change. Without it ` +
       'the API has no authentication. Unrelated to the ring tokens of --tokens.',
   },
   apiCert: {
@@ -260,7 +261,7 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'File of keys that encrypt traffic between agents, created by `murmur key new` and ' +
+      `File of keys that encrypt traffic between agents, created by ${command('key new').text} and ` +
       'reloaded on change. All agents need the same keys. Without it, anyone who can reach the ' +
       'bind address can act as a member.',
   },
@@ -286,7 +287,7 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'JavaScript module to run inside `murmur agent`. Its default export is called with the ' +
+      `JavaScript module to run inside ${command('agent').text}. Its default export is called with the ` +
       'running agent.',
   },
   healthFile: {
@@ -307,7 +308,7 @@ export const ownSettings = {
     shape: 'FILE',
     default: '',
     why:
-      'Records all inputs of this node for `murmur replay`; full segments become FILE.1, FILE.2 ' +
+      `Records all inputs of this node for ${command('replay').text}; full segments become FILE.1, FILE.2 ` +
       'and so on. A recording contains packet contents, so protect it.',
   },
   recordSize: {
@@ -540,7 +541,7 @@ function apiProblem(value: string): string | undefined {
 function codeProblem(value: string): string | undefined {
   return value === '' || !isCode(value) || readJoinCode(value) !== undefined
     ? undefined
-    : 'the join token is incomplete or mistyped; copy it again from `murmur cluster join-token`'
+    : `the join token is incomplete or mistyped; copy it again from ${command('cluster join-token').text}`
 }
 
 function seedProblem(value: string): string | undefined {
