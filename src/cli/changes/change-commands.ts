@@ -25,6 +25,23 @@ function command<Options extends object>(
     .action(actionOf(() => import('./changes.js'), work))
 }
 
+const JOIN_NOTES = `
+This takes addresses, like --seeds. It is unrelated to murmur agent --join, which takes the secret
+from murmur cluster join-token.
+
+Examples:
+  murmur join 10.0.0.2:7946 --api 10.0.0.9:7980
+`
+
+const DECOMMISSION_NOTES = `
+The node leaves the ring permanently, and its agent then stops. murmur leave is different: it only
+stops the agent, and the node keeps its ranges.
+
+Examples:
+  murmur decommission n4 --dry-run
+  murmur decommission n4 --wait
+`
+
 const WATCH_NOTES = `
 Each epoch is printed once and in order, even across reconnects. An agent keeps
 a limited history; if --from is older, the error names the oldest epoch it has.
@@ -98,7 +115,7 @@ export function changeCommands(program: Command, context: CommandContext): void 
     (changes, options, seeds) => changes.join(seeds, options, context),
   )
     .argument('<seeds...>', 'gossip addresses (HOST:PORT) of other agents')
-    .addHelpText('after', '\nExamples:\n  murmur join 10.0.0.2:7946 --api 10.0.0.9:7980\n')
+    .addHelpText('after', JOIN_NOTES)
   memberCommands(program, context)
   movementCommands(program, context)
   keyspaceCommands(program, context)
@@ -155,6 +172,7 @@ function memberCommands(program: Command, context: CommandContext): void {
   )
     .argument('[node]', 'name or host ID (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
+    .addHelpText('after', DECOMMISSION_NOTES)
   change<{ acceptDataLoss?: true }>(
     program,
     'remove',
