@@ -21,7 +21,7 @@ export interface RangeCounts {
   readonly unavailable: number
 }
 
-interface KeyspaceAvailability extends RangeCounts {
+export interface KeyspaceAvailability extends RangeCounts {
   readonly keyspace: string
   /** The most ranges that the failure of one more node would make unavailable. */
   readonly atRisk: number

@@ -8,7 +8,7 @@ function portOf(address: Address): number {
   return splitAddress(address)?.port ?? 0
 }
 
-interface Suspicions extends AboutNode {
+export interface Suspicions extends AboutNode {
   readonly address: Address
   /** Refuted suspicions in the last five minutes. */
   readonly suspicions: number

@@ -31,7 +31,7 @@ export interface BootstrapProgress {
   readonly present: number
 }
 
-interface VoterCount {
+export interface VoterCount {
   readonly voters: number
   readonly available: number
   readonly needed: number
@@ -61,7 +61,7 @@ function describeLostQuorum(evidence: LostQuorum): string {
   return `The ring has no quorum at epoch ${evidence.epoch}: ${describeVoters(evidence)}${missing}`
 }
 
-interface BlockedChange {
+export interface BlockedChange {
   readonly id: string
   /** What the change does; '' if that is not known. */
   readonly change: string
