@@ -102,7 +102,7 @@ export type AdvisedStep = AdvisedAction & {
 
 /** What stands for a folder that the operator chooses. */
 const EMPTY = 'EMPTY-DIR'
-const JOIN_TOKEN_HINT = msg`. Get CODE from ${remoteCommand('cluster join-token')} on another host`
+const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
 
 /** The steps of a report, and the same as one text, for answers that have it as `next`. */
 export interface Advice {
@@ -265,7 +265,7 @@ function at(node: string | undefined): string {
 /** A join token contains the addresses, the name and the key of the cluster. */
 function flagsOf({ dc, rack, tokens, seeds, more = [] }: StartFlags, dataDir: string): string[] {
   return [
-    ...(seeds === undefined ? ['--join', 'CODE'] : ['--seeds', seeds.join()]),
+    ...(seeds === undefined ? ['--join', 'TOKEN'] : ['--seeds', seeds.join()]),
     ...['--data-dir', dataDir],
     ...(dc === undefined ? [] : ['--dc', dc]),
     ...(rack === undefined ? [] : ['--rack', rack]),

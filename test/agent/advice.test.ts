@@ -240,7 +240,7 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
     { when: 'a newcomer died outside', state: stranger, ways: [[/^murmur forget /]] },
   ],
   'ring.none': [
-    { when: 'agents expect nobody', state: ringless, ways: [[/^murmur cluster found/]] },
+    { when: 'agents expect nobody', state: ringless, ways: [[/^murmur cluster bootstrap/]] },
   ],
   'movement.waits': [
     { when: 'a newcomer died while joining', state: newcomerLost, ways: [[CANCEL]] },
@@ -384,7 +384,7 @@ const REFUSED: readonly (readonly [typed: string, state: () => Founded, step: St
   ['murmur remove n2', () => down(5, 1), /^murmur decommission n2$/],
   ['murmur forget n5', () => down(5, 1), /^murmur remove n5$/],
   ['murmur forget n2', () => down(5, 1), /^murmur decommission n2$/],
-  ['murmur keyspace create shop --replication dc1=3', ringless, /^murmur cluster found$/],
+  ['murmur keyspace create shop --replication dc1=3', ringless, /^murmur cluster bootstrap$/],
   ['murmur keyspace create shop --replication dc1=2', () => down(5, 1), /^murmur keyspace alter /],
   ['murmur keyspace alter shops --replication dc1=2', () => down(5, 1), /^murmur keyspace create /],
   ['murmur keyspace alter shop --replication dc1=1', altering, CANCEL],

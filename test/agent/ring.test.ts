@@ -107,9 +107,9 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
 
   // So Kubernetes does it before it ends the pod, by SIGTERM. Nothing is left to complain of.
   const found = async (): Promise<string> => (await fetch(`http://${first.api}/v1/doctor`)).text()
-  await until(async () => (await found()).includes('n3 is here and not in the ring'))
+  await until(async () => (await found()).includes('node.banned'))
   await again.stop('drain')
-  await until(async () => !(await found()).includes('n3 is here'))
+  await until(async () => !(await found()).includes('n3 is still running'))
   expect(await found()).not.toContain('node.banned')
 })
 
@@ -256,13 +256,13 @@ test('who asks any agent learns why a node does not join', async () => {
   await until(() => members(n1) === 'n1 normal')
   await start('n2', 0, { replace: 'n7' })
   const findings = async (): Promise<unknown> => (await fetch(`http://${n1.api}/v1/doctor`)).json()
-  await until(async () => JSON.stringify(await findings()).includes('does not join'))
+  await until(async () => JSON.stringify(await findings()).includes('Cannot join'))
   expect(await findings()).toMatchObject({
     findings: [
       {
         code: 'node.outside',
         node: 'n2',
-        what: expect.stringMatching(/^n2: it does not join the ring: 0 members.* called n7/),
+        what: expect.stringMatching(/^n2: Cannot join the ring: 0 members.* called n7/),
         steps: [{ do: 'mend' }],
       },
     ],

@@ -6,7 +6,7 @@ const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: '
 
 test('a command is whole, and quoted so that a shell takes it', () => {
   expect(say(REPLACED)).toContain(
-    "`murmur agent --replace 'n'\\''3' --join CODE --data-dir EMPTY-DIR --rack 'r 7'`",
+    "`murmur agent --replace 'n'\\''3' --join TOKEN --data-dir EMPTY-DIR --rack 'r 7'`",
   )
   expect(commandOf(REPLACED)).toContain("n'3")
 })
@@ -16,7 +16,7 @@ test('a new agent gets seeds where there is no code, and the flags of the others
   expect(commandOf(step)?.join(' ')).toBe(
     "murmur agent --replace n'3 --seeds a:1,b:2 --data-dir EMPTY-DIR --rack r 7 --kv",
   )
-  expect(say(step)).not.toContain('CODE')
+  expect(say(step)).not.toContain('TOKEN')
 })
 
 test('the case in which a step is due comes first, and what it costs last', () => {

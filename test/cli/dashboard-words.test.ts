@@ -45,12 +45,15 @@ describe('the nodes around the ring', () => {
 })
 
 describe('the first line', () => {
-  const thin = finding('ranges.degraded', 'keyspace shop: 9 of 80 ranges miss a copy')
+  const thin = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
   const frozen = finding('ring.frozen', 'ring frozen at epoch 3', true)
-  const [n2, n3] = ['n2', 'n3'].map((name) => finding('node.down', `${name} is down`))
+  const [n2, n3] = ['n2', 'n3'].map((node) => ({
+    ...finding('node.down', `${node} is down`),
+    node,
+  }))
 
   test.each([
-    ['nothing', [], 'All is well.'],
+    ['nothing', [], 'No problems found.'],
     ['one finding', [thin], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
     ['an effect and its cause', [thin, n3], 'n3 is down.'],
     ['two causes', [thin, n3, n2], 'n2 and n3 are down.'],
@@ -81,10 +84,10 @@ describe('the first line', () => {
         moves: under,
       })
     expect(saidOf([thin, n3])).toMatchObject({
-      says: 'n3 is down, and n8 takes its place.',
-      next: expect.stringContaining('nothing to do'),
+      says: 'n3 is down, and n8 is replacing it.',
+      next: expect.stringContaining('No action is needed'),
     })
-    expect(saidOf([n2, n3]).says).toBe('n2 and n3 are down, and n7 and n8 take their places.')
+    expect(saidOf([n2, n3]).says).toBe('n2 and n3 are down, and n7 and n8 are replacing them.')
     // One of them is not cared for, the copy does not go on, or it was taken back.
     const copy = finding('copy.waits', 'n8 copies rows, and waits')
     const back = moves.map((move) => ({ ...move, stage: 'back' }))
@@ -100,15 +103,19 @@ describe('the first line', () => {
     const needed = ['n10', 'n2'].map((name) => {
       return { name, hostId: name, reasons: [{ code: 'ring.frozen', what: 'it would freeze' }] }
     })
-    expect(reserveText(doctor({ mayFail: 2 }), 5)).toMatch(/^You can lose two more nodes/)
+    expect(reserveText(doctor({ mayFail: 2 }), 5)).toMatch(/tolerate 2 more node failures\.$/)
     expect(neededText(doctor({ mayFail: 0, needed }), 5)).toBe(
-      'Do not restart n2 or n10 now: it would freeze.',
+      'Do not stop n2 or n10: it would freeze.',
     )
-    expect(neededText(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not restart any node now/)
+    expect(neededText(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not stop any node/)
+    // Neither sentence contradicts the other, nor the step that starts a node again.
+    expect(reserveText(doctor({ mayFail: 1, needed }), 5)).toContain('not every node')
+    const down = doctor({ mayFail: 0, needed, findings: [finding('node.down', 'n3 is down')] })
+    expect(neededText(down, 2)).toMatch(/^Do not stop another node/)
     // Who has just begun is not warned of a loss, but told how to go on.
     const alone = doctor({ mayFail: 0 })
     expect([reserveText(alone, 1), neededText(alone, 1)]).toEqual([
-      expect.stringContaining('`murmur cluster code`'),
+      expect.stringContaining('`murmur cluster join-token`'),
       '',
     ])
   })

@@ -22,24 +22,24 @@ test.each<[what: string, terms: DatabaseStory['terms'], lines: readonly string[]
     'another took over from one that fell silent',
     [second, first],
     [
-      `shop: pg2 takes writes since ${time(30)} (30.0 s ago), beside the agent of h2.`,
-      `Before it pg1, from ${time(-7200)}: its Patroni was last heard at ${time(0)}, and lost its place after 30.0 s. The node h1 has been down since ${time(1)}.`,
+      `shop: pg2 has been the primary since ${time(30)} (30.0 s ago), on node h2.`,
+      `Previous primary: pg1, from ${time(-7200)}: its Patroni was last seen at ${time(0)} and lost the leader key 30.0 s later. Node h1 has been down since ${time(1)}.`,
     ],
   ],
   [
     'nobody has taken over yet',
     [{ ...first, node: { ...first.node, liveness: 'up' } }],
     [
-      `shop: nobody takes writes since ${time(30)} (30.0 s ago).`,
-      `Before it pg1, from ${time(-7200)}: its Patroni was last heard at ${time(0)}, and lost its place after 30.0 s.`,
+      `shop: no primary since ${time(30)} (30.0 s ago).`,
+      `Previous primary: pg1, from ${time(-7200)}: its Patroni was last seen at ${time(0)} and lost the leader key 30.0 s later.`,
     ],
   ],
   [
     'one gave its place up, as in a switchover',
     [second, { ...first, silentSince: null }],
     [
-      `shop: pg2 takes writes since ${time(30)} (30.0 s ago), beside the agent of h2.`,
-      `Before it pg1, from ${time(-7200)} until it gave its place up at ${time(30)}.`,
+      `shop: pg2 has been the primary since ${time(30)} (30.0 s ago), on node h2.`,
+      `Previous primary: pg1, from ${time(-7200)} until it stepped down at ${time(30)}.`,
     ],
   ],
 ])('%s', (_, terms, lines) => {

@@ -71,7 +71,7 @@ test('a joiner whose disk is full waits, says so, and goes on once there is room
     return findings.some(({ grave, what }) => grave && full.test(what))
   })
   const found = (await doctor()).findings.find(({ what }) => full.test(what))
-  expect(found?.next).toMatch(/^Free some room on its disk: the copy then continues by itself\./)
+  expect(found?.next).toMatch(/^Free disk space on that node\./)
   // The ring is as it was, and serves: also what is written to the joiner too.
   expect(await cluster.murmur('kv', 'put', 'shop', 'late', 'row')).toMatchObject({ code: 0 })
   expect((await cluster.status('n1')).nodes.find(({ name }) => name === 'n4')?.state).toBe(

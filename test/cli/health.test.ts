@@ -76,7 +76,7 @@ describe('health --all', () => {
     const { code, out, err } = await healthOfAll(SILENT, more)
     expect(code).toBe(1)
     expect(out).toMatch(/^n2 +TWO +unhealthy +A seed is silent\.$/m)
-    expect(out).toMatch(/^n3 +- +unhealthy +it is down$/m)
+    expect(out).toMatch(/^n3 +- +unhealthy +down$/m)
     expect(out).toMatch(/^n4 +127\.0\.0\.1:2 +unhealthy +Cannot reach an agent/m)
     expect(err).toContain('3 of 4 agents not healthy (n2, n3, n4)')
   })
@@ -86,7 +86,7 @@ describe('health --all', () => {
     const { code, out } = await healthOfAll(READY, [far], ' --json')
     expect(code).toBe(0)
     const [, , third] = JSON.parse(out) as unknown[]
-    const says = expect.stringMatching(/^up by gossip; .* only on loopback/)
+    const says = expect.stringMatching(/^up according to gossip; .* only on loopback/)
     expect(third).toMatchObject({ name: 'n3', hostId: id('3'), api: null, healthy: true, says })
   })
 })

@@ -172,20 +172,20 @@ describe('explain', () => {
 
   test('tells the verdict, since when, the accusers, and the evidence in order', () => {
     expect(storyLines(story, '127.0.0.1:7980', NOON + 15_500)).toEqual([
-      'n3 is down since 2026-03-01 12:00:03.000 (12.5 s ago).',
+      'n3 has been down since 2026-03-01 12:00:03.000 (12.5 s ago).',
       `Host ID ${id('3')}`,
-      'Accused by n2 at 12:00:00.000 (phi 8.3), n4 at 12:00:00.400 (phi 7.5).',
+      'Suspected by n2 at 12:00:00.000 (phi 8.3), n4 at 12:00:00.400 (phi 7.5).',
       '',
       'Evidence, oldest first:',
-      'Time          Ago             What       Says  Phi   Why',
-      '11:59:00.000  1 min 15 s ago  suspect    n5    9.9   n5 got no answer from it',
-      '11:59:01.000  1 min 14 s ago  refuted    n1    -     it answered',
-      '12:00:00.000  15.5 s ago      suspect    n2    8.3   n2 got no answer from it',
-      '12:00:00.400  15.1 s ago      confirmed  n4    7.5   n4 got no answer from it',
-      '12:00:00.900  14.6 s ago      confirmed  n4    11.0  n4 got no answer from it',
-      '12:00:03.000  12.5 s ago      down       n1    -     the suspicion was not refuted',
+      'Time          Age             Event      By  Phi   Detail',
+      '11:59:00.000  1 min 15 s ago  suspect    n5  9.9   n5 got no answer from it',
+      '11:59:01.000  1 min 14 s ago  refuted    n1  -     it answered',
+      '12:00:00.000  15.5 s ago      suspect    n2  8.3   n2 got no answer from it',
+      '12:00:00.400  15.1 s ago      confirmed  n4  7.5   n4 got no answer from it',
+      '12:00:00.900  14.6 s ago      confirmed  n4  11.0  n4 got no answer from it',
+      '12:00:03.000  12.5 s ago      down       n1  -     the suspicion was not refuted',
       '',
-      'This is what the agent at 127.0.0.1:7980 knows; ask another with --api.',
+      'This is the view of the agent at 127.0.0.1:7980. Use --api to ask another.',
     ])
   })
 
@@ -195,16 +195,16 @@ describe('explain', () => {
 
   test('nobody is accused who is up', () => {
     const lines = storyLines({ ...story, verdict: 'up' }, 'a', NOON + 4000)
-    expect(lines[0]).toBe('n3 is up since 2026-03-01 12:00:03.000 (1.00 s ago).')
+    expect(lines[0]).toBe('n3 has been up since 2026-03-01 12:00:03.000 (1.00 s ago).')
     expect(lines[2]).toBe('')
   })
 
   test('a verdict without evidence is told as such', () => {
     const lines = storyLines({ ...story, evidence: [] }, 'a', NOON + 4000)
     expect(lines).toContain(
-      'This agent knows no accusation: the node itself, or others, said that it is down.',
+      'This agent saw no suspicion: the node announced its shutdown, or others reported it down.',
     )
-    expect(lines).toContain('There is no evidence: nothing has changed since it was met.')
+    expect(lines).toContain('No evidence: its state has not changed since it was first seen.')
   })
 })
 
@@ -221,10 +221,10 @@ describe('an event', () => {
       { name: 'n4', hostId: id('4'), phi: 7 },
     ]
     expect(line({ time, event: 'member.down', node: 'n3', hostId: id('3'), agent: 'n1', by })).toBe(
-      '12:00:00.123  member.down      n3      accused by n1 (phi 8.2), n4 (phi 7.0)',
+      '12:00:00.123  member.down      n3      suspected by n1 (phi 8.2), n4 (phi 7.0)',
     )
     expect(line({ time, event: 'member.suspect', node: 'n3', by: by[0] })).toBe(
-      '12:00:00.123  member.suspect   n3      accused by n1 (phi 8.2)',
+      '12:00:00.123  member.suspect   n3      suspected by n1 (phi 8.2)',
     )
   })
 
@@ -285,7 +285,7 @@ test('without a ring the defaults of its settings are listed', () => {
     values: 'true or false',
     why: '',
   }
-  const none = 'There is no ring, so nothing is configured: these are the defaults.'
+  const none = 'There is no ring yet. These are the defaults.'
   const settings = [one, { ...one, name: 'other' }]
   const lines = configLines({ epoch: null, features: null, settings })
   expect(lines).toEqual([
@@ -320,11 +320,11 @@ test('each request shows where it stands, and since when', () => {
     ended: [{ id: 'c2', why: 'remove n5 was cancelled', at: at(3_600_000) }],
   }
   expect(movesLines(answer, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
-    'Movement What Stage Since Copies Waits for',
-    'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% goes on',
-    'Intent c0 (leave n2), told 12.0 s ago: n3 is down',
-    'Intent c1: of an agent of an earlier release',
-    'Over 1 h ago: remove n5 was cancelled',
+    'Movement Change Stage Since Streams Blocked by',
+    'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% -',
+    'Pending change c0 (leave n2), told 12.0 s ago: n3 is down',
+    'Pending change c1: of an agent of an earlier release',
+    'Ended 1 h ago: remove n5 was cancelled',
     'Ring epoch 3.',
   ])
 })
@@ -337,8 +337,8 @@ test('copies of a movement show what came, what is left and what they wait for',
   const answer = { epoch: 3, frozen: false, intents: [] }
   const lines = movesLines({ ...answer, moves: [{ ...move, copies: [going, waiting] }] }, NOON)
   expect(lines.slice(2, 5)).toEqual([
-    'n4 copies for m1: 62%, 5 of 9 ranges, 1.5 GiB came, 700 MiB and about 1 min 35 s left',
-    'n5 copies for m1: 62%, 5 of 9 ranges, 1.5 GiB came',
-    '  waits for room',
+    'Streaming to n4 for m1: 62%, 5 of 9 ranges, 1.5 GiB received, 700 MiB and about 1 min 35 s left',
+    'Streaming to n5 for m1: 62%, 5 of 9 ranges, 1.5 GiB received',
+    '  waiting for room',
   ])
 })

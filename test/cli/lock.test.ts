@@ -138,7 +138,7 @@ test('who waits for voters that do not answer is told so soon, and once', async 
   const world = worldHere()
   world.err.terminal = true
   const ended = lock('nightly', 'echo ran >voteless', world)
-  const words = 'murmur: The lock nightly waits for more of its voters.\n'
+  const words = 'murmur: Lock nightly is waiting for a quorum of lock voters.\n'
   await until(() => world.err.text === words)
   const holder = { hostId: 'x', name: 'n3', since: null, note: '' }
   for (const stream of agent.streams) {

@@ -103,19 +103,19 @@ test('explain lock begins with a sentence, and says what each voter knows', asyn
   const { out } = await call('explain lock doc:1')
   const [head, wait, ...rest] = out.text.split('\n')
   expect(head).toMatch(/^doc:1 is held by n3 since .* \(10\.0 s ago\), token 41 \(pid 7\\u001b/)
-  expect(wait).toMatch(/^Waiting: n1, n2\. It is free once n3 gives it back/)
+  expect(wait).toMatch(/^Waiting: n1, n2\. It becomes free when n3 releases it/)
   expect(rest.slice(2, 6)).toEqual([
-    'Voter  Holder     Token  Heard       Waiting',
-    'n1     n3         41     0.31 s ago  n1, n2',
-    'n2     n3         41     0.31 s ago  n1',
-    'n3     no answer',
+    'Voter  Holder       Token  Holder last seen  Waiting',
+    'n1     n3           41     0.31 s ago        n1, n2',
+    'n2     n3           41     0.31 s ago        n1',
+    'n3     no response',
   ])
   expect(JSON.parse((await call('explain lock doc:1 --json')).out.text)).toEqual(story)
 })
 
 test('a node that is called lock is explained as before', async () => {
-  expect((await call('explain lock')).out.text).toMatch(/^lock is up since /)
+  expect((await call('explain lock')).out.text).toMatch(/^lock has been up since /)
   const world = new FakeWorld()
   expect(await run(['explain', 'n3', 'n4'], world)).toBe(2)
-  expect(world.err.text).toContain('murmur explain lock NAME')
+  expect(world.err.text).toContain('lock NAME')
 })

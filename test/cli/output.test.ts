@@ -145,7 +145,7 @@ def read(until=None):
     while until is None or until not in text:
         try: text += os.read(terminal, 4096)
         except OSError: return
-read(b'q end')
+read(b'q quit')
 os.write(terminal, b'\\x1a')
 _, status = os.waitpid(pid, os.WUNTRACED)
 print(os.WIFSTOPPED(status), lines())

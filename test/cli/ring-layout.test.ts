@@ -48,7 +48,7 @@ describe('ring', () => {
       '  Warning: "nodetool ring" is used to output all the tokens of a node.',
       '  To view status related info of a node use "nodetool status" instead.',
       '',
-      'Cluster demo: 3 tokens of 2 nodes, as they wish them, there is no ring record yet',
+      'Cluster demo: 3 tokens of 2 nodes, provisional until the ring is bootstrapped',
     ])
   })
 
@@ -81,10 +81,10 @@ describe('ring', () => {
     const lines = ringLines(ring, true)
     expect(lines.find((text) => text.startsWith('n1 '))?.startsWith('n1       rack1  ')).toBe(true)
     expect(lines.slice(-3)).toEqual([
-      'Cluster demo: 1 tokens of 1 nodes, as they wish them, there is no ring record yet; ' +
-        'owned of ks: SimpleStrategy {2}, copies counted',
+      'Cluster demo: 1 tokens of 1 nodes, provisional until the ring is bootstrapped; ' +
+        'effective ownership in ks: SimpleStrategy {2}',
       'Waiting for the tokens of n2',
-      'Token 1 is wished by n1, which has it, and by n2',
+      'Token 1 is claimed by both n1 and n2; n1 owns it',
     ])
   })
 
@@ -97,17 +97,25 @@ describe('ring', () => {
   test('of nobody has no table', () => {
     expect(ringLines(ringOf([]))).toEqual([
       '',
-      'Cluster demo: 0 tokens of 0 nodes, as they wish them, there is no ring record yet',
+      'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
   })
 
   test('drawn: a row a node by name, the line of tokens as wide as the terminal', () => {
-    const ring = ringOf([node(2, ['0']), node(10, ['9223372036854775807'])])
-    expect(drawnRing(ring, 24)).toEqual([
-      'n2  │█████████         │',
-      'n10 │         █████████│',
+    const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
+    expect(drawnRing(ringOf([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
+      'n2  │█████████         │  50.0%',
+      'n10 │         █████████│  50.0% down',
       '     -2^63         2^63',
     ])
+  })
+
+  test('fits 80 columns with every token whole', () => {
+    const tokens = ['-9223372036854775807', '9223372036854775807']
+    const wide = { ...node(1, tokens), address: '192.168.100.100:7946', load: 103547, owns: 1 }
+    const lines = ringLines(ringOf([wide]), false, 80)
+    expect(lines.filter((line) => line.length > 80)).toEqual([])
+    expect(lines.flatMap((line) => /-?\d{19}$/.exec(line) ?? [])).toEqual(tokens)
   })
 })
 
@@ -127,7 +135,7 @@ test('endpoints: address, letters, name, datacenter, rack; the note says whose c
     '127.0.0.1:7957  DM  n12  dc2  rack1',
   ])
   expect(endpointsNote(answer)).toBe(
-    'ks: SimpleStrategy {2}, the usual one: --replication says another; token 42; ' +
+    'ks: SimpleStrategy {2} (default; change it with --replication); token 42; ' +
       'waiting for the tokens of n3',
   )
 })

@@ -139,7 +139,9 @@ describe('asking an agent', () => {
     withServer(agent, async (address) => {
       const { code, out } = await call(['leave', '--api', address])
       expect(code).toBe(0)
-      expect(out).toBe(`The agent at ${address} leaves and ends; the others hear of it at once.\n`)
+      expect(out).toBe(
+        `The agent at ${address} is leaving and will exit. The other nodes are notified.\n`,
+      )
     }))
 
   test('something that is no agent is not believed', () =>

@@ -22,7 +22,7 @@ describe('status', () => {
       `UN  127.0.0.1:7946  512 bytes   16      66.7%             ${id('1')}  rack1`,
       `DN  127.0.0.1:7947  101.12 KiB  16      33.3%             ${id('2')}  rack1`,
       '',
-      'Cluster demo: 1 up, 1 down (n2); settled',
+      'Cluster demo: 1 up, 1 down (n2); run `murmur doctor`',
     ])
   })
 
@@ -110,10 +110,11 @@ describe('the last line', () => {
 
   test('names a handful and counts the rest', () => {
     const nodes = Array.from({ length: 9 }, (_, i) => nodeStatus(i + 1, { liveness: 'down' }))
-    expect(summaryLine({ ...clusterStatus(nodes), grave: 1 })).toContain('murmur doctor')
-    expect(summaryLine({ ...clusterStatus(nodes), grave: 0 })).not.toContain('murmur doctor')
+    const up = clusterStatus([nodeStatus(1)])
+    expect(summaryLine({ ...up, grave: 1 })).toContain('murmur doctor')
+    expect(summaryLine({ ...up, grave: 0 })).not.toContain('murmur doctor')
     expect(summaryLine(clusterStatus(nodes))).toBe(
-      'Cluster demo: 0 up, 9 down (n1, n2, n3, n4, n5, n6 and 3 more); settled',
+      'Cluster demo: 0 up, 9 down (n1, n2, n3, n4, n5, n6 and 3 more); run `murmur doctor`',
     )
   })
 })
@@ -159,9 +160,20 @@ describe('on a terminal', () => {
     const dead = lines.filter((line) => line.startsWith('DN')).map((line) => line.split(/ +/)[1])
     expect(dead).toEqual(['n18', 'n45', 'n91'])
     expect(lines.find((line) => line.startsWith('and '))).toMatch(/^and (\d\d) more: \1 up$/)
-    expect(lines).toContain('Cluster demo: 97 up, 3 down (n18, n45, n91); settled')
+    expect(lines).toContain('Cluster demo: 97 up, 3 down (n18, n45, n91); run `murmur doctor`')
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
   })
+})
+
+test('--versions adds a column, with ? for an agent that reports no version', () => {
+  const build = { version: '0.2.0', commit: '3f9a1c2d77', featureLevel: 5 }
+  const status = clusterStatus([nodeStatus(1, { build }), nodeStatus(2)])
+  const rows = statusLines(status, { versions: true }).slice(4, 7)
+  expect(rows.map((row) => row.trim().split(/ +/).at(-1))).toEqual([
+    'Version',
+    '0.2.0+3f9a1c2d',
+    '?',
+  ])
 })
 
 test('a load as Cassandra writes it', () => {

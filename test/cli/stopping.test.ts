@@ -34,7 +34,7 @@ async function asked(
 
 test('--check says whether it may stop, with an exit status, and stops nothing', async () => {
   const [may, not] = [await asked(200, 'drain', '--check'), await asked(503, 'drain', '--check')]
-  expect(may).toMatchObject({ code: 0, out: 'n5 may stop now.\n' })
+  expect(may).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
   expect(not).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
   expect([...may.requests, ...not.requests]).toEqual(Array(2).fill('GET /v1/drain'))
   const json = await asked(503, 'drain', '--check', '--json')
@@ -64,8 +64,8 @@ test('--wait asks again until it may, and says what it waits for', async () => {
     expect(await run(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
     expect([asked, world.err.text, world.out.text]).toEqual([
       2,
-      'Not yet: the ring would be frozen.\n',
-      'n5 may stop now.\n',
+      'Not safe yet: the ring would be frozen.\n',
+      'n5 is safe to stop.\n',
     ])
     expect(await run(['drain', '--check', '--wait', '0.01', '--api', api], world)).toBe(1)
     expect(asked).toBe(4)
@@ -84,7 +84,7 @@ test('--wait outlives a question that gets no answer, and no agent that is gone'
   }
   await withServer(server, async (api) => {
     expect(await run(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
-    expect([asked, world.out.text]).toEqual([3, 'n5 may stop now.\n'])
+    expect([asked, world.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
     ;[asked, silent] = [0, Infinity]
     expect(await run(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
     expect(world.err.text).toContain('Cannot reach an agent')
@@ -103,7 +103,7 @@ test('Ctrl-C while the agent thinks about it stops no node', async () => {
     expect(await run(['drain', '--if-safe', '--api', api], world)).toBe(1)
   })
   expect(requests).toEqual(['GET'])
-  expect(world.err.text).toBe('murmur: Nothing was stopped: the wait was broken off.\n')
+  expect(world.err.text).toBe('murmur: Interrupted. The node was not stopped.\n')
 })
 
 test.each(['drain', 'leave'])(
@@ -116,14 +116,14 @@ test.each(['drain', 'leave'])(
         code: 1,
         requests: ['GET /v1/drain'],
       })
-    expect((await asked(404, how, '--if-safe')).err).toContain('too old to say')
+    expect((await asked(404, how, '--if-safe')).err).toContain('too old to check')
   },
 )
 
 test.each(['drain', 'leave'])('%s alone stops it, and says what that takes away', async (how) => {
   expect(await asked(503, how)).toMatchObject({
     code: 0,
-    out: expect.stringContaining('Until it is back: the ring would be frozen.'),
+    out: expect.stringContaining('until it returns: the ring would be frozen.'),
     requests: [`POST /v1/${how}`],
   })
 })
@@ -191,7 +191,11 @@ describe('a node that is named', () => {
     expect(await stopped('leave n2')).toMatchObject({ code: 0, requests: ['POST /v1/leave'] })
     expect(await stopped('drain n2')).toMatchObject({ code: 0, requests: ['POST /v1/drain'] })
     const check = await stopped('drain --check n2')
-    expect(check).toMatchObject({ code: 0, out: 'n2 may stop now.\n', requests: ['GET /v1/drain'] })
+    expect(check).toMatchObject({
+      code: 0,
+      out: 'n2 is safe to stop.\n',
+      requests: ['GET /v1/drain'],
+    })
   })
 
   test('gets the token only once it has answered plain HTTP without one', async () => {
@@ -214,16 +218,16 @@ describe('a node that is named', () => {
     'is stopped from its own host with the same care: %s',
     async (words) => {
       const { err } = await stopped(`${words} n2`, { address: '10.0.0.2:7946' })
-      expect(err).toContain(`type \`murmur ${words}\` on its host, or \`murmur ${words} --api HOST`)
+      expect(err).toContain(`Run \`murmur ${words}\` on its host, or \`murmur ${words} --api HOST`)
     },
   )
 
   test.each([
-    ['is down', { liveness: 'down' }, 'n2 is not there'],
+    ['is down', { liveness: 'down' }, 'n2 is not running'],
     ['has two words', { liveness: 'down', name: 'my db' }, "`murmur explain 'my db' --api "],
-    ['does not say where its API is', { api: '' }, 'type `murmur leave` on its host, or'],
+    ['does not say where its API is', { api: '' }, 'Run `murmur leave` on its host, or'],
     ['keeps its API to its host', { address: '10.0.0.2:7946' }, 'only on loopback'],
-    ['is another by now', { hostId: id('3') }, 'nothing was done'],
+    ['is another by now', { hostId: id('3') }, 'Nothing was done'],
   ])('that %s: nothing is stopped, and the answer says what to do', async (_, other, says) => {
     const { code, err, requests } = await stopped('leave n2', other)
     expect({ code, requests }).toEqual({ code: 1, requests: [] })

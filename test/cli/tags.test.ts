@@ -71,7 +71,7 @@ test('list has every node with tags that is still there', async () => {
 test('status shows those that are asked for, with their tags, and counts all', async () => {
   const found = await call('status --tag role=db --state down')
   expect(rows(found)).toEqual([expect.stringMatching(/^DN {2}127\.0\.0\.1:7947 .* role=db$/)])
-  expect(found.out).toContain('Cluster demo: 1 up, 2 down (n2, n3); settled')
+  expect(found.out).toContain('Cluster demo: 1 up, 2 down (n2, n3)')
   expect(rows(await call('status --tag role'))).toHaveLength(3)
   expect(rows(await call('status --tag role=db --tag zone=a'))).toHaveLength(1)
   expect(rows(await call('status --state up --state down'))).toHaveLength(3)
@@ -88,7 +88,7 @@ test('--json has the same nodes; without a selection the answer as it came', asy
 test('an agent that is too old to know tags is not taken for one without', async () => {
   const old = clusterStatus([nodeStatus(1)])
   expect(await call('status --tag role=db', old)).toMatchObject({ code: 1 })
-  expect((await call('tag list', old)).err).toContain('too old to know tags')
+  expect((await call('tag list', old)).err).toContain('too old to support tags')
 })
 
 test('a tag with a character that is shown escaped is found all the same', async () => {
@@ -120,7 +120,7 @@ test('--watch at an agent that is too old to know tags ends, and leaves nothing 
       const world = new FakeWorld()
       world.out.terminal = true
       expect(await run(['status', '--watch', '--tag', 'role', '--api', api], world)).toBe(1)
-      expect(world.err.text).toContain('too old to know tags')
+      expect(world.err.text).toContain('too old to support tags')
       await until(() => closed === opened, 'the end of the streams')
     },
   )

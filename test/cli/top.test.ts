@@ -64,18 +64,19 @@ describe('the picture', () => {
     }
     expect(topLines(look(three, told), 80, 24, plain).filter((line) => line !== '')).toEqual([
       'ring frozen.',
-      'Bring nodes back. (1 more: `murmur doctor`)',
-      'You can lose one more node, whichever it is. Do not restart n1 now: it votes.',
-      'demo, epoch 7, as a:1 sees it: 2 up, 1 down',
+      'Bring nodes back. Run `murmur doctor` for details.',
+      'Data and the ring can tolerate 1 more node failure, but not every node is safe',
+      'to stop. Do not stop n1: it votes.',
+      'demo, epoch 7, as seen by a:1: 2 up, 1 down',
       '--  Node  Owns  Load  Phi',
       'DN  n2    ?     ?     -    for 4 min 10 s',
       'UN  n1    ?     ?     -',
-      'UN  n3    ?     ?     -    copies, 42%',
-      'Movements: 1',
+      'UN  n3    ?     ?     -    streaming, 42%',
+      'Ring changes: 1',
       '5f1c09a7b2e4d863  join n4  42%  3.0 GiB, about 2 min 5 s left',
       'Locks: 1',
       'lock-1  n1  for 1 min 0 s  2 waiting  pid 7',
-      expect.stringMatching(/^Sort: .* q end /),
+      expect.stringMatching(/^Sort: .* q quit /),
     ])
   })
 
@@ -104,7 +105,7 @@ describe('the picture', () => {
     const trouble = 'No agent answers at a:1, connection refused'
     const lines = topLines({ ...told, seen: { ...told.seen, trouble } }, 80, 24, plain)
     expect(lines[0]).toBe(`Out of date: ${trouble}.`)
-    expect(lines.join(' ')).toContain('as a:1 saw it: 2 up, 1 down')
+    expect(lines.join(' ')).toContain('as last seen by a:1: 2 up, 1 down')
     expect(lines.join(' ')).not.toMatch(/well|restart/)
   })
 
@@ -136,7 +137,7 @@ describe('the command', () => {
       world.out.terminal = true
       const over = run(['top', '--api', address], world)
       await until(() => world.out.text.includes('for 9 s'), 'the picture')
-      const first = (): string | undefined => /\u001b\[7;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
+      const first = (): string | undefined => /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
       const last = (): string => world.out.pieces.at(-1) ?? ''
       world.press('n')
       expect(first()).toBe('UN')
@@ -200,7 +201,7 @@ describe('the command', () => {
       const world = new FakeWorld()
       expect(await run(['top', '--api', address], world)).toBe(0)
       expect(world.out.text).toMatch(
-        /^n2 is down\.\nStart it again\.\nYou can lose one more .*\n.*\n\n--.*\nDN {2}n2 .* for 9 s\n/,
+        /^n2 is down\.\nStart it again\.\nData and the ring .*\n.*\n\n--.*\nDN {2}n2 .* for 9 s\n/,
       )
       expect(world.out.text).not.toContain('Sort')
     }))

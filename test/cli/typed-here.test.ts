@@ -144,6 +144,7 @@ describe('what a command prints', () => {
     ['top', 0, both],
     ['top', 80, both],
     ['status --watch', 80, both],
+    ['doctor', 0, both],
     ['events', 0, both],
     ['services web', 0, ['`murmur services --api API`']],
     ['events --json', 0, ['`murmur remove n3`', '`murmur info`']],
@@ -159,9 +160,9 @@ describe('what a command prints', () => {
     expect(await advised(words, columns)).toEqual(commands)
   })
 
-  test('murmur status, wherever a terminal breaks the line', async () => {
+  test('murmur doctor, wherever a terminal breaks the line', async () => {
     for (let columns = 30; columns < 70; columns += 4)
-      expect(await advised('status', columns)).toEqual(both)
+      expect(await advised('doctor', columns)).toEqual(both)
   })
 })
 
@@ -181,7 +182,7 @@ test.each([
     async (api) => {
       const world = new FakeWorld()
       expect(await run([...words.split(' '), '--api', api], world)).toBe(1)
-      expect(world.err.text).toContain(`type \`murmur ${words}\` on its host`)
+      expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
     },
   )
 })

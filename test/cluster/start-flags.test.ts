@@ -32,7 +32,7 @@ test('without keys it gets addresses, and listens where others reach it', () => 
 })
 
 test('with a code it encrypts from the beginning only where all others do', () => {
-  const code = '--join CODE --data-dir EMPTY-DIR'
+  const code = '--join TOKEN --data-dir EMPTY-DIR'
   expect(typed('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${code} --kv`)
   expect(typed('blue', '10.0.0.1', 'require', 'accept')).toBe(`${code} --encryption accept --kv`)
 })

@@ -79,7 +79,7 @@ begin() {
   check 'install' typed "$(said docs/kubernetes.md 'helm install')"
   check 'three agents have one ring' within 120 typed "$(said docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur status') | grep '3 up; settled'"
   check 'no pod asks to found it, without saying that the chart does' eval \
-    '! kube logs --selector murmur/rack --container agent --tail -1 | grep "cluster found" | grep -v "With the Helm chart"'
+    '! kube logs --selector murmur/rack --container agent --tail -1 | grep "cluster bootstrap" | grep -v "With the Helm chart"'
   ready 120 >/dev/null
   murmur keyspace create shop --replication dc1=3 --wait >/dev/null 2>&1
   kube create configmap client --from-file="$method/client.mjs" >/dev/null

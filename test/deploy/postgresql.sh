@@ -11,9 +11,9 @@ whole() { within 180 eval 'with_role Leader && with_role "Sync Standby" && with_
 url=$(said docs/postgresql.md 'postgresql://')
 sql() { on "${by:-1}" "PGPASSWORD=secret PGCONNECT_TIMEOUT=3 timeout 10 psql '$url' -XAtc '$1'"; }
 write() { sql 'insert into sold values (1)'; }
-doctor() { on "$1" 'murmur doctor' | sed -n 1p | grep "$2"; }
+doctor() { on "$1" 'murmur doctor' | grep -m 1 '^!! \|^ - ' | grep "$2"; }
 # That an agent stood still tells of the machine.
-well() { on "$1" 'murmur doctor >said || true; grep "All is well\|node.stalled" said && ! grep "^ - \|^!!" said | grep -v node.stalled'; }
+well() { on "$1" 'murmur doctor >said || true; grep "No problems found\|node.stalled" said && ! grep "^ - \|^!!" said | grep -v node.stalled'; }
 
 booted "$suite"
 image_with "postgresql-$suite" "host-$suite" "$(said docs/postgresql.md 'apt install postgresql')"
@@ -83,19 +83,19 @@ no_store() {
   local primary others
   primary=$(with_role Leader) others=$(tr -d "$primary" <<<'1 2 3')
   for i in $others; do on "$i" 'systemctl stop murmur'; done
-  within 90 doctor "$primary" '^!! shop takes no writes' && within 15 eval '! write' &&
-    { on "$primary" 'murmur explain database shop 2>&1 || true' | grep 'shop takes no writes'; }
+  within 90 doctor "$primary" '^!! shop accepts no writes' && within 15 eval '! write' &&
+    { on "$primary" 'murmur explain database shop 2>&1 || true' | grep 'shop accepts no writes'; }
   local was=$?
   for i in $others; do on "$i" 'systemctl start murmur'; done
   within 120 write && whole && within 60 well "$primary" && return $was
 }
-check 'without two agents the doctor begins with "shop takes no writes", until they are back' no_store
+check 'without two agents the doctor begins with "shop accepts no writes", until they are back' no_store
 no_primary() {
   local primary standby replica
   primary=$(with_role Leader) standby=$(with_role 'Sync Standby') replica=$(with_role Replica)
   # Neither hands its part to the third.
   for i in $primary $standby; do on "$i" 'systemctl kill --signal KILL patroni; systemctl stop patroni'; done
-  within 90 doctor "$replica" '^!! shop takes no writes: none of its servers' && ! write || return
+  within 90 doctor "$replica" '^!! shop accepts no writes: it has no primary' && ! write || return
   on "$primary" 'systemctl start patroni' && within 120 write && on "$standby" 'systemctl start patroni' && whole
 }
 check 'so it does where no replica may take over, and its advice helps' no_primary

@@ -74,8 +74,8 @@ describe('of two nodes one begins two years ahead: nobody can tell who is wrong'
   test('both name the clock while the one is refused', () => {
     const { world, right, wrong } = begun()
     expect(seenBy(world, [right], wrong)).toEqual(['down'])
-    expect(named(world, right).join()).toMatch(/n2 is ignored by the others.*73\d days ahead/)
-    expect(named(world, wrong).join()).toMatch(/clock of n1 is 73\d days behind that of this agent/)
+    expect(named(world, right).join()).toMatch(/n2 started with a clock 73\d days ahead/)
+    expect(named(world, wrong).join()).toMatch(/clock of n1 is 73\d days behind this agent's clock/)
     const told = tales(world, 'member.refused')
     expect(told.map(({ by, event }) => [by, event.member.name])).toEqual([['n1', 'n2']])
     const kinds = right.node?.evidence(wrong.hostId).map(({ kind }) => kind)

@@ -54,10 +54,10 @@ describe.each(seeds(1, 2))('one back with the disk of another chain (seed %i)', 
     )
     for (const host of others) {
       const ring = known(host.node, 'a node').ringView()
-      const said = diagnose(viewOf(world, host), ring, 0).map(({ what }) => what)
-      expect(said.join()).toContain(
-        'does not follow from the record here; 1 of its voters confirm it, and 3 are needed',
-      )
+      const found = diagnose(viewOf(world, host), ring, 0)
+      expect(found.find(({ code }) => code === 'record.doubted')).toMatchObject({
+        evidence: { confirmed: 1, needed: 3 },
+      })
     }
   })
 

@@ -122,7 +122,7 @@ describe('two rings of one name', () => {
     for (const guest of guests) expect(rows(guest)).toEqual(['g1', 'g2'])
     expect(between.node?.record).toBeUndefined()
     const found = diagnose(viewOf(world, between), known(between.node, 'it runs').ringView(), 0)
-    expect(found.map(({ what }) => what).join()).toContain('two rings have the name world')
+    expect(found.map(({ code }) => code)).toContain('ring.several')
   })
 })
 

@@ -186,7 +186,7 @@ test('the evidence says of a member that drains that it announced this itself (s
   const why = (): string | undefined => stays.node?.evidence(stops.hostId).at(-1)?.detail
   world.tell(stops, { kind: 'drain' })
   world.run(1000)
-  expect(why()).toBe('it announced that it stops')
+  expect(why()).toBe('it announced its shutdown')
 })
 
 test('after a long outage nobody is told to start a member that had left (seed 1)', () => {

@@ -44,9 +44,7 @@ describe('who crashes is known to all', () => {
       const evidence = node?.evidence(hostId) ?? []
       expect(evidence.some(({ by, phi }) => /^n\d+$/.test(by) && (phi ?? 0) > 0)).toBe(true)
       const verdict = evidence.find(({ kind }) => kind === 'down')
-      expect(verdict?.detail).toMatch(
-        /^its process ended: n\d+'s connection was closed, and refused twice$/,
-      )
+      expect(verdict?.detail).toMatch(/^its process exited: it refused connections from n\d+$/)
     }
   })
 

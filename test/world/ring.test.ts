@@ -232,7 +232,7 @@ describe('a partition', () => {
     const said = nth(minority, 0)
       .node?.status(world.now)
       .waitingFor.map((wait) => wait.for)
-    expect(said).toContain(`a majority of the voters: ring frozen at epoch ${before}`)
+    expect(said).toContain(`a quorum of the ring voters at epoch ${before}`)
     intend(world, nth(majority, 0), { kind: 'rebalance', bar: 1001 })
     world.run(10_000)
     heal(world)

@@ -25,11 +25,8 @@ test('a movement waits for stores, not for their nodes, and for most of them onl
   const late = diagnose(viewOf(world, one), ringOf(one), 0).filter(
     ({ code }) => code === 'store.behind',
   )
-  expect(late.map(({ node, what }) => [node, what])).toEqual(
-    ['n2', 'n3'].map((name) => [
-      name,
-      `the store of ${name} uses epoch ${before} of the ring, and the node epoch ${now}`,
-    ]),
+  expect(late.map(({ evidence }) => evidence)).toEqual(
+    ['n2', 'n3'].map((node) => ({ node, servingEpoch: before, epoch: now })),
   )
   world.tell(two, { kind: 'served', epoch: now })
   expect(world.until(() => ringOf(n4).copies.length > 0, 10_000)).toBeDefined()

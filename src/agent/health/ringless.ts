@@ -3,11 +3,16 @@
  * first time that an application needs one of them, the agent logs what it is waiting for.
  */
 import type { Millis } from '../../base/machine.js'
-import { msg, type MessageText } from '../../base/message.js'
+import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
 import { describeFinding, type Finding } from '../../cluster/reports/finding.js'
 
 /** Longer than a bootstrap takes once all nodes are running. */
 const ADVICE_DELAY_MS: Millis = 5000
+
+/** An agent cannot tell how it was installed. */
+const AUTOMATIC_BOOTSTRAP = msg`With the Helm chart or \`fleet.sh --new\`, wait instead: they
+  bootstrap the ring once all agents are running. To bootstrap automatically, start the first agent
+  with ${setting('new')}, or each agent on one machine with ${setting('expect', 1)}.`
 
 interface Dependencies {
   /** Why the agent has no ring; undefined once it has one. */
@@ -24,7 +29,9 @@ export function ringlessAdvice({ whyNoRing, say }: Dependencies) {
       timer = setTimeout(() => {
         const finding = whyNoRing()
         if (finding === undefined) return
-        say(msg`Locks, shard groups and keyspaces need a ring. ${describeFinding(finding)}`)
+        const isManual = finding.steps.some(({ when }) => when === 'all there')
+        const text = msg`Locks, shard groups and keyspaces need a ring. ${describeFinding(finding)}`
+        say(joinMessages([text, isManual ? AUTOMATIC_BOOTSTRAP : '']))
       }, ADVICE_DELAY_MS).unref()
     },
     close: () => clearTimeout(timer),

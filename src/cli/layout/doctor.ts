@@ -48,7 +48,7 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
       wrapParagraph(
         `${each.what}${each.code === undefined ? '' : ` (${each.code})`}`,
         columns,
-        each.grave ? ' !! ' : '  - ',
+        each.grave ? '!! ' : ' - ',
       ),
     ),
     ...(steps.length === 0 ? [] : ['Steps:', ...steps]),

@@ -39,7 +39,7 @@ export async function urlOfNode(
   const info = await ask(door.url, 'GET /v1/info', {})
   if (info.hostId === hostId) return door.url
   throw new CommandFailure(
-    `${shortUrl(door.url)} now belongs to ${shown(info.name)}, not to ${name}. Nothing was done. ` +
+    `${shortUrl(door.url)} no longer belongs to ${name}, but to another node (${shown(info.name)}). Nothing was done. ` +
       'Specify the right agent with --api HOST:PORT.',
   )
 }

@@ -147,7 +147,7 @@ beforeEach(async () => {
       ready,
       reasons: ready
         ? []
-        : [{ code: 'seed.silent', message: 'Seed a:1 does not answer (2 tries).' }],
+        : [{ code: 'seed.silent', message: 'Seed a:1 does not respond (2 tries).' }],
     }),
     journal,
     log: silentLog,
@@ -324,7 +324,7 @@ test('health: alive always, ready with a reason', async () => {
     status: 503,
     body: {
       ready: false,
-      reasons: [{ code: 'seed.silent', message: 'Seed a:1 does not answer (2 tries).' }],
+      reasons: [{ code: 'seed.silent', message: 'Seed a:1 does not respond (2 tries).' }],
     },
   })
 })

@@ -69,7 +69,7 @@ test('a renewed certificate is shown without a restart, half of one is not', asy
   const started = await start()
   expect(await shownBy(started)).toBe('murmur.test')
   await writeFile(join(base, 'cert.pem'), renewed.cert)
-  await until(() => words.some((each) => each.includes('continues with the former certificate')))
+  await until(() => words.some((each) => each.includes('keeps its previous certificate')))
   expect(await shownBy(started)).toBe('murmur.test')
   await keep(renewed)
   await until(() => words.some((each) => each.startsWith('Reloaded')))
@@ -142,7 +142,7 @@ test('a key of another kind than the certificate is told of, and replaces no pai
   await keep(first)
   await until(isSaid('Reloaded'))
   await keep(half)
-  await until(isSaid('continues with the former certificate'))
+  await until(isSaid('keeps its previous certificate'))
   expect(await shownBy(started)).toBe('murmur.test')
 })
 

@@ -381,8 +381,8 @@ describe('a copy that waits for a damaged row', () => {
     return turn()
   }
   const STEPS: readonly (readonly [string, () => Promise<unknown>])[] = [
-    ['Start the other replicas of that row again', startAgain],
-    ['or write it again', () => put('n3', 'green')],
+    ['Start the other replicas of that row', startAgain],
+    ['or write the row again', () => put('n3', 'green')],
   ]
 
   test.each(STEPS)('goes on by what the doctor says: %s', async (said, act) => {

@@ -63,9 +63,9 @@ test('too little room is told before anybody writes, once, and taken back when i
   free = 1e9
   await storage.probe()
   expect(told).toEqual([])
-  expect(log.map((line) => line.split('.')[0])).toEqual([
-    'error Rows are refused',
-    'info Rows are taken again',
+  expect(log.map((line) => line.split(/[.:]/)[0])).toEqual([
+    'error Rejecting writes',
+    'info Accepting writes again',
   ])
   expect(health.refusals).toBe(3)
   health.end()

@@ -112,7 +112,7 @@ test('what cannot be opened is a finding until it can', async () => {
     (await ask(far, '/v1/doctor')).includes('"address.shut"')
   renameSync(run, `${run}-away`)
   await until(findings)
-  expect(await ask(far, '/v1/doctor')).toContain(`near: it no longer listens at ${near.api} (`)
+  expect(await ask(far, '/v1/doctor')).toContain(`near: No longer listening on ${near.api} (`)
   // The address that is shut may be the one at which the agent would be asked.
   expect(await ask(far, '/v1/doctor')).toContain('`murmur drain --check NODE` on another host')
   mkdirSync(run)

@@ -55,9 +55,7 @@ test('an agent on loopback whose seeds are elsewhere is told so, until they are 
   reach.seeds(['127.0.0.2:7946', '10.0.0.2:7946'])
   reach.seeds(['10.0.0.2:7946'])
   expect([...found.keys()]).toEqual(['bind.loopback'])
-  expect(said).toEqual([
-    expect.stringMatching(/10\.0\.0\.2:7946 is on another\. Start it with --bind/),
-  ])
+  expect(said).toEqual([expect.stringMatching(/10\.0\.0\.2:7946 .* --bind 0\.0\.0\.0:/)])
   // Its silence has no other cause.
   await reach.silent('10.0.0.2:7946')
   expect([...found.keys()]).toEqual(['bind.loopback'])
@@ -68,7 +66,7 @@ test('an agent on loopback whose seeds are elsewhere is told so, until they are 
 test('a seed of IPv6 beside an agent of IPv4 is no matter of blocked ports', async () => {
   const { reach, found } = scene('10.0.0.1:8301')
   await reach.silent('[2001:db8::1]:7946')
-  expect(found.get('udp.blocked')?.what).toMatch(/has an IPv6 address, and this agent speaks IPv4/)
+  expect(found.get('udp.blocked')?.evidence).toMatchObject({ reason: 'ipv6-seed' })
   // Others have its port among their seeds, and in their firewalls.
   expect(found.get('udp.blocked')?.next).toContain('--bind [::]:8301')
 })
@@ -110,7 +108,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     const told = await refuting({ address })
     close()
     expect(codes(told)).toEqual(['member.suspected'])
-    expect(told.said.join()).toMatch(/^n3 was suspected.*: it answers late\. Its host may be busy/)
+    expect(told.said.join()).toMatch(/^n3 was suspected.*: it responds late\./)
     expect(told.said.join()).not.toMatch(/port/i)
   })
 
@@ -136,9 +134,8 @@ test('a seed that takes TCP and does not answer UDP is told with its port', asyn
   seeds.push({ address, state: 'trying' })
   await reach.silent(address)
   close()
-  expect(said).toEqual([
-    `${address} takes TCP connections and does not answer UDP. If its agent runs and is not standing still, open port ${port} for UDP too, between both hosts and in both directions.`,
-  ])
+  expect(said).toEqual([expect.stringContaining(`UDP port ${port}`)])
+  expect(found.get('udp.blocked')?.evidence).toEqual({ seed: address, reason: 'no-udp-reply' })
   expect([...found.keys()]).toEqual(['udp.blocked'])
   // Somebody else is up.
   reach.met()
@@ -159,7 +156,7 @@ test('no port is blamed where a seed answers and is not taken in, or is this age
   await reach.silent(address)
   close()
   expect([...found]).toEqual([])
-  expect(said).toEqual([expect.stringContaining('leads back to this agent')])
+  expect(said).toEqual([expect.stringContaining('resolves to this agent itself')])
   expect(reach.view().seeds).toMatchObject([{ leadsTo: 'self' }])
   // The router leads nowhere by now.
   await reach.silent(address)

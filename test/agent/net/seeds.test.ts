@@ -229,7 +229,7 @@ test('every seed that is in the way is named with its reason, until somebody was
   expect(readiness({ ...calm, seeds })).toEqual({
     ready: false,
     reasons: [
-      { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not answer (3 tries).' },
+      { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not respond (3 tries).' },
       {
         code: 'seed.foreign',
         message: 'Seed two.example:1 at 10.0.0.2:1 does not belong to the cluster blue.',

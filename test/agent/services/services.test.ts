@@ -126,10 +126,10 @@ test('the doctor hears of one that never comes up, gravely where no other one is
   jest.advanceTimersByTime(59_000)
   expect(finding).toBeUndefined()
   jest.advanceTimersByTime(2000)
-  expect(finding).toMatchObject({ grave: false, what: expect.stringContaining('db fails: ') })
+  expect(finding).toMatchObject({ grave: false, evidence: { instances: ['db'], unavailable: [] } })
   isUpElsewhere = false
   jest.advanceTimersByTime(100)
-  expect(finding).toMatchObject({ grave: true, what: expect.stringContaining('no db is up') })
+  expect(finding).toMatchObject({ grave: true, evidence: { unavailable: ['db'] } })
   jest.advanceTimersByTime(60_000)
   expect([finding, readServices(last('services'))]).toEqual([undefined, []])
 })

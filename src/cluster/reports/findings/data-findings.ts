@@ -182,24 +182,27 @@ export const DATA_FINDINGS = {
     impact: 'Members without the store serve no requests and block range movements.',
   }),
 
-  'disk.failing': defineFinding<{ readonly error: string }>({
+  'disk.failing': defineFinding<{ readonly error: string; readonly remedy?: string }>({
     summary: 'a node cannot write its state to disk',
     critical: true,
     cause: ({ error }) => `Cannot write to the data directory (${error})`,
     impact: 'The node does not vote until its disk works again.',
-    steps: () => [
-      'Check the free space and permissions of its disk. The agent then resumes automatically',
+    steps: ({ remedy = 'Check the disk and its permissions' }) => [
+      `${remedy}. The agent then resumes automatically`,
     ],
   }),
 
   'state.lost': defineFinding<{
-/** False if the log only ends in zeros, which an interrupted write also causes. */
-readonly isCertain: boolean }>({
+    /** False if the log only ends in zeros, which an interrupted write also causes. */
+    readonly isCertain: boolean
+  }>({
     summary: 'the disk of a node has lost writes to its state database',
     critical: false,
-    cause: ({ isCertain }) => isCertain ?
-      'The disk lost acknowledged writes to the state database, which may have included votes' : 'The log of the state database ends in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
-    impact: 'Unless it is the only member, the node no longer votes and has to be replaced.',
+    cause: ({ isCertain }) =>
+      isCertain
+        ? 'The disk lost acknowledged writes to the state database, which may have included votes'
+        : 'The log of the state database ends in zeros: either a power loss interrupted a write, or the disk lost the latest writes',
+    impact: 'If the node has lost votes, it stops voting and voter.mute is reported too.',
     steps: () => [TEST_DISK],
   }),
 }
