@@ -11,7 +11,7 @@ import { FORMER } from '../../src/cli/former-names.js'
 import { run } from '../../src/cli/run.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { FINDINGS } from '../../src/cluster/reports/finding.js'
-import { sayAll } from '../../src/base/advice.js'
+import { commandOf } from '../../src/base/advice.js'
 import { recoverySteps } from '../../src/cluster/recovery-advice.js'
 import type { Command } from 'commander'
 import { founders, idOf } from '../cluster/fixture.js'
@@ -224,7 +224,7 @@ test('docs/runbook.md has a section for every finding, which says what to look a
     const [code = '', , text = ''] = section.split('\n')
     expect([code, section]).toEqual([
       code,
-      expect.stringMatching(/^- \*\*Look:\*\* .*^- \*\*Do:\*\* /ms),
+      expect.stringMatching(/^- \*\*Check:\*\* .*^- \*\*Fix:\*\* /ms),
     ])
     return [code, text] as const
   })
@@ -236,7 +236,7 @@ test('docs/runbook.md has a section for every finding, which says what to look a
   expect(says).toHaveLength(found.length)
 })
 
-test('docs/runbook.md has the steps for nodes that are down, in the words of the agents', () => {
+test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
   const page = read('docs/runbook.md')
   const said = (code: string): string => {
     const [, section = ''] = page.split(`### ${code}\n`)
@@ -252,7 +252,11 @@ test('docs/runbook.md has the steps for nodes that are down, in the words of the
     // The last step there leads to this very section.
     'ring.frozen': recoverySteps(record, both, 'voters').filter((step) => step.do !== 'read'),
   }
-  for (const [code, steps] of Object.entries(told)) expect(said(code)).toContain(sayAll(steps))
+  for (const [code, steps] of Object.entries(told)) {
+    const commands = steps.flatMap((step) => commandOf(step)?.join(' ') ?? [])
+    const written = said(code).match(/(?<=`)murmur [^`]*/g) ?? []
+    expect(written.filter((each) => commands.includes(each))).toEqual(commands)
+  }
 })
 
 test('every finding has an alert in deploy/prometheus, and so has an outage, which nobody can find', () => {

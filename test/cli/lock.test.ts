@@ -108,7 +108,7 @@ describe('a lock that another one has', () => {
 
   test('--try does not wait, and its status is that of no command', async () => {
     const { world, ended } = await held()
-    const err = 'murmur: The lock nightly is held by n3 (pid 7): Wait.\n'
+    const err = 'murmur: Lock nightly is held by n3 (pid 7): Wait.\n'
     expect(await lock('nightly --try', 'echo ran >tried')).toEqual({ code: 75, err })
     expect(await lock('nightly --try -E 0', 'echo ran >tried')).toEqual({ code: 0, err: '' })
     expect(existsSync(file('tried'))).toBe(false)
@@ -147,7 +147,7 @@ test('who waits for voters that do not answer is told so soon, and once', async 
   }
   await until(() => world.err.text.includes('n3'))
   world.interrupt()
-  const err = `${words}murmur: The lock nightly is held by n3.\n`
+  const err = `${words}murmur: Lock nightly is held by n3.\n`
   expect(await ended).toEqual({ code: 130, err })
 })
 

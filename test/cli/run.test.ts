@@ -51,7 +51,7 @@ describe('asking an agent', () => {
       const text = await call(['status', '--api', address])
       expect(text).toMatchObject({ code: 0, err: '' })
       expect(text.out).toContain('DN  127.0.0.1:7947')
-      expect(text.out.endsWith('\nCluster demo: 1 up, 1 down (n2); settled\n')).toBe(true)
+      expect(text.out).toMatch(/\nCluster demo: 1 up, 1 down \(n2\); run .*doctor.*\n$/)
       const asJson = await call(['status', '--api', `http://${address}/`, '--json'])
       expect(JSON.parse(asJson.out)).toEqual({ ...status, added: 'later' })
     }))
@@ -86,7 +86,7 @@ describe('asking an agent', () => {
   test('explain tells the story, --json keeps the times as they were', () =>
     withServer(agent, async (address) => {
       const told = await call(['explain', 'n2', '--api', address])
-      expect(told.out).toContain('n2 is down since')
+      expect(told.out).toContain('n2 has been down since')
       expect(told.out).toContain('(10.0 s ago)')
       expect(told.out).toContain('Accused by n1 at')
       const asJson = await call(['explain', 'n2', '--api', address, '--json'])

@@ -76,7 +76,7 @@ test('status shows those that are asked for, with their tags, and counts all', a
   expect(rows(await call('status --tag role=db --tag zone=a'))).toHaveLength(1)
   expect(rows(await call('status --state up --state down'))).toHaveLength(3)
   expect(rows(await call('status --state left'))).toEqual([expect.stringMatching(/^DL .*7949/)])
-  expect((await call('status --tag role=queue')).out).toMatch(/^No such node\.\n\nCluster/)
+  expect((await call('status --tag role=queue')).out).toMatch(/^No node matches\.\n\nCluster/)
 })
 
 test('--json has the same nodes; without a selection the answer as it came', async () => {

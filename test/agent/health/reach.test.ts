@@ -68,7 +68,7 @@ test('a seed of IPv6 beside an agent of IPv4 is no matter of blocked ports', asy
   await reach.silent('[2001:db8::1]:7946')
   expect(found.get('udp.blocked')?.evidence).toMatchObject({ reason: 'ipv6-seed' })
   // Others have its port among their seeds, and in their firewalls.
-  expect(found.get('udp.blocked')?.next).toContain('--bind [::]:8301')
+  expect(found.get('udp.blocked')?.next).toContain("--bind '[::]:8301'")
 })
 
 /** Somebody who listens, and says nothing. */
@@ -98,7 +98,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     expect(codes(told, NOW + 300_000)).toEqual([])
     expect(told.said).toEqual([
       expect.stringMatching(
-        /^n3 was suspected 3 times .* 127\.0\.0\.1:1, .* refuses connections.*Open port 1 there/,
+        /^n3 was suspected 3 times .* 127\.0\.0\.1:1 are refused\. Open port 1 /,
       ),
     ])
   })

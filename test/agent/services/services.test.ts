@@ -207,7 +207,7 @@ test('one whose address is elsewhere at a restart is kept, and its page is not r
 test('the doctor gets the beginning of a long page', () => {
   services.add('db', { name: 'db', port })
   services.say('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
-  expect(finding?.what).toMatch(/^db fails, and no db is up: 503 .{50,100}…$/)
+  expect(finding?.what).toMatch(/^db is failing, and no instance of db is up: 503 .{50,100}…$/)
 })
 
 test('a file of services that cannot be read is named', () => {

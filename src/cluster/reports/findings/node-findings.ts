@@ -52,7 +52,7 @@ export const NODE_FINDINGS = {
   }),
 
   'node.expiring': defineFinding<AboutNode & { readonly secondsLeft: number }>({
-    summary: 'autoReplace will soon remove a member that is down',
+    summary: 'a member that is down will soon be removed by autoReplace',
     critical: false,
     cause: ({ node, secondsLeft }) => `autoReplace will remove ${node} in ${secondsLeft} s`,
     impact: 'A removed node cannot rejoin with its data.',
