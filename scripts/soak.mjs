@@ -14,24 +14,25 @@ import { root } from './run.mjs'
 
 const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fresh]
 
-  gossip      the swarm of clusters in trouble, --runs seeds from --seed on
-  ring        the same of ring changes while clients write and read
-  planted     each planted bug is found by its seed or its kept scenario, or hunted anew
-  decoders    30,000 spoilt inputs for each decoder, with time and memory as judges
-  long        what a change seldom touches: kill -9 under a lock, a full disk, examples as users run them
-  samples     whole what the suite tries a part of: balance, transfers, the book's experiments
+  gossip      simulated clusters with random faults: --runs seeds, starting at --seed
+  ring        the same for ring changes, while clients write and read
+  locks       the same for locks
+  planted     every planted bug is found by its seed or stored scenario, or by a new search
+  decoders    30,000 malformed inputs for each decoder, with limits on time and memory
+  long        slow tests (*.soak.ts): PostgreSQL failover, browsers, a full disk, the examples
+  samples     the full size of tests that the suite only samples, such as the Spin models
   processes   real agents are killed, replaced and removed under load, --rounds times
-  judge       real agents on hosts of their own, every fault, and the guarantees in test/judge/README.md
-  deploy      the release on bare hosts and on Kubernetes; it installs packages: test/deploy/README.md
-  upgrade     agents of the released build are exchanged for this one under load, --rounds times
-  deaths      a ring of released agents and new ones changes, and nodes die meanwhile, --rounds times
-  encryption  a cluster goes from plain to sealed and from key to key under load, --rounds times
-  missed      a replica that was killed has what it missed, ten seconds after its return
-  bytes       what replicas exchange until one has 10,000 rows that it missed among a million
-  hints       clients while a replica is given what it missed, ten pairs of a minute
-  comparing   clients while everything is compared, ten pairs of a minute
+  judge       fault injection with real agents in network namespaces: test/judge/README.md
+  deploy      the release on bare hosts and Kubernetes; installs packages: test/deploy/README.md
+  upgrade     a rolling upgrade from a released build under load, --rounds times
+  deaths      ring changes and crashes in a cluster of two versions, --rounds times
+  encryption  encryption is enabled and keys are rotated under load, --rounds times
+  missed      a killed replica has the writes that it missed ten seconds after its restart
+  bytes       repair traffic for 10,000 missing rows among a million
+  hints       client latency during hinted handoff, in ten pairs of one-minute runs
+  comparing   client latency during repair, in ten pairs of one-minute runs
 
-Without a PART all of them but deploy. --fresh forgets what was done and begins anew.`
+Without a PART, all parts except deploy run. --fresh discards the saved progress.`
 
 /** Seeds in one round of a swarm. */
 const ROUND = 1000
@@ -55,6 +56,7 @@ const JEST = 'node_modules/jest/bin/jest.js'
 const parts = {
   gossip: swarm([]),
   ring: swarm(['--ring']),
+  locks: swarm(['--locks']),
   planted: { rounds: 1, what: () => 'every bug', args: () => [JEST, 'test/swarm/planted'] },
   decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
   long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
@@ -88,7 +90,7 @@ const chosen = Object.entries(parts).filter(([name]) =>
   positionals.length === 0 ? name !== 'deploy' : positionals.includes(name),
 )
 for (const [name, part] of chosen) await soak(name, part)
-console.log(run.stopped ? '\nStopped; the same call goes on from here.' : '\nDone:')
+console.log(run.stopped ? '\nStopped. Run the same command to continue.' : '\nDone:')
 for (const [name, { done, failed, seconds }] of Object.entries(state)) {
   const of = parts[name]?.rounds ?? done
   const verdict = failed.length === 0 ? 'nothing found' : `FAILED: ${failed.join('; ')}`
@@ -104,7 +106,7 @@ process.exitCode = run.stopped ? 130 : sound ? 0 : 1
 async function soak(name, part) {
   const missing = (part.needs ?? []).filter((tool) => !isInstalled(tool))
   if (missing.length > 0) {
-    console.log(`\n${name} is left out, for it needs ${missing.join(', ')} here.`)
+    console.log(`\n${name} is skipped, because it needs ${missing.join(', ')}.`)
     return
   }
   const call = JSON.stringify([part.args(0), part.rounds])
