@@ -56,12 +56,12 @@ export class HybridClock {
    * @param seen the latest stamp that the client has seen; it must not be too far ahead
    */
   next(wall: Millis, seen: Moment = NO_MOMENT): Stamp {
-    assert(!isTooFarAhead(seen, wall), 'a session has seen what can be followed')
+    assert(!isTooFarAhead(seen, wall), 'the timestamp of a session is not too far in the future')
     this.comeBack(wall)
     const least = following(later(this.last, seen))
     const now = { millis: Math.floor(wall), counter: 0 }
     this.last = compareMoments(now, least) > 0 ? now : least
-    assert(this.last.millis < MILLIS_LIMIT, 'a time of 48 bits')
+    assert(this.last.millis < MILLIS_LIMIT, 'the timestamp fits into 48 bits')
     // Written out: this is done for each row of an import, and spreading takes longer than all else here.
     const { millis, counter } = this.last
     return { millis, counter, hostId: this.hostId }

@@ -61,7 +61,7 @@ export class MemoryStorage implements Storage {
   /** Done at once, or rejected because the store is closed. */
   private once<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.closed) reject(new StorageError('closed', 'The store is closed.', 'Open it again.'))
+      if (this.closed) reject(new StorageError('closed', 'The store is closed.', 'Reopen it.'))
       else resolve(work())
     })
   }

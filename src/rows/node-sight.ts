@@ -31,7 +31,7 @@ export type CopySight = Pick<
 
 /** Why a node whose disk may be an older copy neither gives rows nor takes any. */
 export const DISTRUSTED =
-  'no majority of the voters has told this node that its disk is its last, see `murmur doctor`'
+  'a majority of the ring voters has not yet confirmed that the disk of this node is current'
 
 /** Who hands rows to this node, and by the record of which epoch. */
 export type Handing = Pick<Handed, 'epoch' | 'by'>
@@ -163,7 +163,7 @@ export class NodeSight implements RingAccess, RingReader {
     for (const entry of entries) {
       const ruling = rule({ epoch, by, to, ask: { kind: 'write', entry } }, to, history)
       if (ruling.kind === 'refuse') return ruling.why
-      if (ruling.kind === 'behind') return `this node acts on epoch ${this.epoch} only`
+      if (ruling.kind === 'behind') return `this node is still at epoch ${this.epoch}`
       if (ruling.kind === 'stale')
         return `STALE_RING: the range has changed since epoch ${epoch}, this node is at ${this.epoch}`
     }

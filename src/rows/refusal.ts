@@ -16,7 +16,7 @@ function codeOf(error: unknown): string {
 
 /** The error for a question that the other side has refused. */
 export function refusalIn(head: Uint8Array, body: Uint8Array): RpcError {
-  const words = readUtf8(body) ?? 'a reason that cannot be read'
+  const words = readUtf8(body) ?? 'the error message is not valid UTF-8'
   const code = (readUtf8(head) ?? '') || codeOfWords(words)
   return new RpcError('refused', words, undefined, code)
 }

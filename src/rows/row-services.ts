@@ -118,7 +118,7 @@ export class RowServices {
       isBusy,
       hasLost: () => this.catchUp.hasLost,
       copied: (move) => {
-        say('info', `All that the movement ${move} brings is here.`)
+        say('info', `Streaming for range movement ${move} is complete on this node.`)
         command({ kind: 'copied', move })
       },
     })

@@ -134,7 +134,7 @@ export class DamagedRow extends StorageError {
   readonly key: Uint8Array
 
   constructor(key: Uint8Array, message: string, cause?: unknown) {
-    super('damaged', message, 'Write it again, or look after the disk of this node.', cause)
+    super('damaged', message, 'Overwrite the row, or check the disk of this node.', cause)
     this.key = key
   }
 }

@@ -170,7 +170,7 @@ describe('writing', () => {
     expect(story.outcome).toBeUndefined()
     expect(story.lose('n3').outcome).toMatchObject({
       trouble: 'refused',
-      said: [`${idOf('n2')}: its disk failed`, `${idOf('n3')}: it cannot be reached`],
+      said: [`${idOf('n2')}: its disk failed`, `${idOf('n3')}: unreachable`],
     })
   })
 

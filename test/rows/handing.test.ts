@@ -37,10 +37,10 @@ test('they are taken by the record under which the range is as it is', () => {
 test('a record from before the range changed is refused, and one that is not here yet', () => {
   const say = (epoch: number): string | undefined => said('n2', { epoch, by: idOf('n1') })
   expect(say(first.record.epoch)).toMatch(/^STALE_RING: .* this node is at \d+$/)
-  expect(say(now + 1)).toBe(`this node acts on epoch ${now} only`)
+  expect(say(now + 1)).toMatch(new RegExp(`still at epoch ${now}$`))
 })
 
 test('who was replaced hands nothing over, and who has no part in a range takes nothing of it', () => {
   expect(said('n2', { epoch: now, by: idOf('n3') })).toMatch(/replaced/)
-  expect(said('n9', { epoch: now, by: idOf('n1') })).toMatch(/not keep/)
+  expect(said('n9', { epoch: now, by: idOf('n1') })).toMatch(/not a replica/)
 })

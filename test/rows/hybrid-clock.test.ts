@@ -45,7 +45,7 @@ test('what is too far ahead is not followed, and says so', () => {
   expect(clock.saw(broken, 1000)).toBe(false)
   expect(clock.saw({ millis: 1000 + AHEAD_MAX, counter: 0 }, 1000)).toBe(true)
   expect(isTooFarAhead(broken, 1000)).toBe(true)
-  expect(() => clock.next(1000, broken)).toThrow('what can be followed')
+  expect(() => clock.next(1000, broken)).toThrow('too far in the future')
 })
 
 const moment: fc.Arbitrary<Moment> = fc.record({

@@ -23,7 +23,5 @@ test('ranges that move are left alone, and nobody promises below the feature lev
   expect(new Set(objections(settled.record))).toEqual(new Set([undefined]))
   expect(new Set(objections(moving.record))).toEqual(new Set(['the range is moving', undefined]))
   expect(objections(finished(moving).record)).not.toContain('the range is moving')
-  expect(new Set(objections(settled.record, 1))).toEqual(
-    new Set(['some member may not know of promises']),
-  )
+  expect(new Set(objections(settled.record, 1))).toEqual(new Set(['repair needs feature level 2']))
 })

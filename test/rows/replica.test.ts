@@ -76,7 +76,9 @@ test('it does not wait for ever', () => {
   replica.asked('c', write(prepared.epoch), 0)
   const due = replica.wakeAt
   expect(answers(replica.work(due - 1))).toEqual([])
-  expect(answers(replica.work(due))).toEqual([['c', { kind: 'refused', why: 'it lags behind' }]])
+  expect(answers(replica.work(due))).toEqual([
+    ['c', { kind: 'refused', why: expect.stringContaining('epoch') }],
+  ])
   expect(replica.wakeAt).toBe(Infinity)
 })
 
@@ -99,7 +101,7 @@ test('a read gives what is stored, also that there is nothing, and a failing dis
   ])
   expect(answers(replica.found(2, null))).toEqual([['b', { kind: 'row', value: null }]])
   expect(answers(replica.found(3, undefined))).toEqual([
-    ['c', { kind: 'refused', why: 'its store failed' }],
+    ['c', { kind: 'refused', why: 'storage error' }],
   ])
   expect(answers(replica.found(4, 'full'))).toEqual([
     ['d', { kind: 'refused', why: 'its disk is full' }],

@@ -114,9 +114,7 @@ test('where too few can read a row, only --partial saves the others', async () =
   const stores = await threeOf('abcd')
   stores[0].bad = stores[2].bad = row('b').key
   const [, end] = await saved(stores)
-  expect(end).toMatch(
-    /"error":"a row of shop.* is damaged on n1, .* --partial saves the other rows"/,
-  )
+  expect(end).toMatch(/"error":".*shop.* corrupt on n1, .* --partial /)
   expect(await saved(stores, true)).toEqual(['abcd', '{"rows":4}\n{"short":["shop"]}'])
   stores[1].bad = row('b').key
   expect((await saved(stores))[1]).toContain('error')

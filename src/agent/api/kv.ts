@@ -20,7 +20,7 @@ import type { Failure, Outcome } from '../../rows/requests/coordinator.js'
 import { isWritten, levelWithFence } from '../../rows/store/guard.js'
 import { following, NO_MOMENT, type Moment } from '../../rows/hybrid-clock.js'
 import { isHostId } from '../../gossip/identity.js'
-import type { Answer } from '../../rows/requests/request.js'
+import { describeRejection, type Answer } from '../../rows/requests/request.js'
 import { ROW_KEY_BYTES, ROW_VALUE_BYTES, stampIn } from '../../rows/row.js'
 import { compareVersions, readVersion } from '../../rows/version.js'
 import type { Fence, Stamp, Version } from '../../rows/version.js'
@@ -467,7 +467,7 @@ export async function getReplicas(
 }
 
 function silenceOf(answer: Answer | undefined): string {
-  if (answer?.kind === 'refused') return answer.why
+  if (answer?.kind === 'refused') return describeRejection(answer.why)
   return answer === undefined ? 'no response' : 'its ranges changed during the request'
 }
 

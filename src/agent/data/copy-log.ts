@@ -27,8 +27,8 @@ export async function openCopyLog(
   } catch (error) {
     if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
     warn(
-      `${error.message} It only has the progress of copies: it is deleted, and they begin ` +
-        'again.',
+      `${error.message} It only records streaming progress, so it is deleted ` +
+        'and streaming restarts.',
     )
     await rm(directory, { recursive: true })
     return opened(directory, reserve)

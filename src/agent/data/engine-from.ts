@@ -18,7 +18,7 @@ async function moduleAt(path: string): Promise<OpenEngine> {
     throw missing(
       path,
       errorText(error),
-      'Check its path, and install the packages that it imports beside it: see docs/engines.md.',
+      'Check the path, and install the packages that the module imports next to it. See docs/engines.md.',
       error,
     )
   })
@@ -26,8 +26,8 @@ async function moduleAt(path: string): Promise<OpenEngine> {
   if (isOpener(open)) return open
   throw missing(
     path,
-    'it has no default export that could be called',
-    'Write `export default async (directory) => { ... }` in it, which gives an engine: see docs/engines.md.',
+    'its default export is not a function',
+    'Add `export default async (directory) => { ... }` that returns an engine. See docs/engines.md.',
   )
 }
 
@@ -37,6 +37,6 @@ function isOpener(value: unknown): value is OpenEngine {
 }
 
 function missing(path: string, why: string, next: string, cause?: unknown): OperatorError {
-  const what = `The engine ${path} cannot be loaded: ${why}.`
+  const what = `Cannot load the storage engine ${path}: ${why}.`
   return new OperatorError('storage.missing', what, next, cause)
 }

@@ -77,8 +77,8 @@ export function sentinelOf(id: string, name: string): Sentinel {
   const trouble = (what: string): StorageError =>
     new StorageError(
       'damaged',
-      `The engine ${name} held the rows of this node, and ${what} now.`,
-      'Bring them back: the agent then continues by itself.',
+      `The storage engine ${name} had the rows of this node, but now ${what}.`,
+      'Restore its data. The agent then recovers without a restart.',
     )
   return {
     key: KEY,
@@ -87,7 +87,7 @@ export function sentinelOf(id: string, name: string): Sentinel {
       // An id that the disk has damaged says nothing of the rows.
       const held = valueIn(KEY, stored, false)
       const isOther = held !== undefined && Buffer.from(held).toString() !== id
-      return isOther ? trouble('holds those of another') : undefined
+      return isOther ? trouble('has those of another node') : undefined
     },
   }
 }
@@ -116,15 +116,15 @@ async function holdsAny(storage: Storage): Promise<boolean> {
 function empty(name: string, anew: readonly AdvisedStep[]): OperatorError {
   return new OperatorError(
     'rows.missing',
-    `The engine ${name} held the rows of this node, and is empty now.`,
-    advise('Bring them back', ...ifLost(anew)).steps,
+    `The storage engine ${name} had the rows of this node, but now is empty.`,
+    advise('Restore its data', ...ifLost(anew)).steps,
   )
 }
 
 function foreign(name: string): OperatorError {
   return new OperatorError(
     'rows.other-engine',
-    `The engine ${name} holds something else than the rows of this node.`,
-    'Give each node an engine, a database or a table of its own, empty at its first start.',
+    `The storage engine ${name} contains data that does not belong to this node.`,
+    'Give each node its own engine, database or table, which must be empty when the node first starts.',
   )
 }

@@ -86,7 +86,7 @@ export class LevelWal implements Wal {
         if (position < this.ends.first) position = Math.min(this.ends.first, positionIn(key))
         const record = recordIn(value)
         if (positionIn(key) !== position || record === undefined)
-          throw damaged(this.directory, `its record ${position} is missing or was changed`)
+          throw damaged(this.directory, `record ${position} is missing or corrupt`)
         yield { position, record }
         position++
       }
@@ -94,7 +94,7 @@ export class LevelWal implements Wal {
     } while (position < next)
     // What was trimmed during the read is not missing.
     if (Math.max(position, this.ends.first) < next)
-      throw damaged(this.directory, `its records from ${position} on are missing`)
+      throw damaged(this.directory, `the records from ${position} on are missing`)
   }
 
   trim(before: Position): Promise<void> {
@@ -134,13 +134,16 @@ async function endsIn(level: LevelDatabase, directory: string): Promise<Ends> {
   const said = await level.get(ENDS)
   const [held] = await level.iterator({ lt: ENDS, reverse: true, limit: 1 }).all()
   const ends = said === undefined ? { first: 0, next: 0 } : readEnds(said)
-  if (ends === undefined) throw damaged(directory, 'where it ends cannot be read')
+  if (ends === undefined) throw damaged(directory, 'the stored end position is unreadable')
   const next = held === undefined ? ends.first : positionIn(held[0]) + 1
   if (Math.max(next, ends.first) !== ends.next)
-    throw damaged(directory, `it ends at record ${ends.next}, and holds ${next}`)
+    throw damaged(
+      directory,
+      `the stored end position is ${ends.next}, but the records end at ${next}`,
+    )
   const [oldest] = await level.iterator({ gte: keyOf(ends.first), lt: ENDS, limit: 1 }).all()
   if (ends.first < ends.next && (oldest === undefined || positionIn(oldest[0]) !== ends.first))
-    throw damaged(directory, `its record ${ends.first} is missing`)
+    throw damaged(directory, `record ${ends.first} is missing`)
   return ends
 }
 

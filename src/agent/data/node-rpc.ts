@@ -17,7 +17,7 @@ export function rpcOf(node: Node, { streams }: Wires, cluster: string, address: 
     dial: (to) => {
       const socket = streams.dial(to)
       if (socket === undefined)
-        throw new RpcError('unreachable', `${to} cannot be reached from here`)
+        throw new RpcError('unreachable', `${to} is unreachable from this node`)
       return socket
     },
   })

@@ -1,5 +1,6 @@
 /** Opens the store for the rows of an agent: LevelDB, or another engine. */
 import { advise, type AdvisedStep } from '../../base/advice.js'
+import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -49,11 +50,15 @@ export async function openStorage(
   const mark = await engineMark(directory)
   if (engine === undefined) {
     if (mark !== undefined)
-      throw elsewhere(options, `the engine ${mark.name}`, 'with that engine (--storage)')
+      throw elsewhere(
+        options,
+        `the storage engine ${mark.name}`,
+        msg`with ${setting('storage')} set to that engine`,
+      )
     return LevelStorage.open(directory, options)
   }
   if (existsSync(join(directory, 'CURRENT')))
-    throw elsewhere(options, 'LevelDB', 'without --storage')
+    throw elsewhere(options, 'LevelDB', msg`without ${setting('storage')}`)
   const storage = await openEngine(options, engine)
   try {
     const id = await checkEngine(directory, storage, engine.name, anew)
@@ -87,8 +92,8 @@ export async function openedEngine(
   } catch (error) {
     throw new OperatorError(
       'rows.failed',
-      `The engine ${name} cannot be opened (${errorText(error)}).`,
-      'Check that it runs, and see its own messages; `murmur contract` tests it alone.',
+      `Cannot open the storage engine ${name} (${errorText(error)}).`,
+      msg`Check that it is running, and read its log. ${command('contract')} tests an engine without an agent.`,
       error,
     )
   }
@@ -100,19 +105,19 @@ const CALLS = ['get', 'write', 'scan', 'drop', 'close'] as const
 function checked(engine: Engine): Engine {
   const calls = new Map<string, unknown>(CALLS.map((call) => [call, engine[call]]))
   const missing = CALLS.filter((call) => typeof calls.get(call) !== 'function')
-  if (missing.length > 0) throw new TypeError(`it has no ${missing.join(', no ')}`)
+  if (missing.length > 0) throw new TypeError(`missing methods: ${missing.join(', ')}`)
   return engine
 }
 
 function elsewhere(
   { directory, anew: [first, ...others] }: StorageOptions,
   name: string,
-  how: string,
+  how: MessageText,
 ): OperatorError {
-  const why = 'to have them in another engine'
+  const why = 'to move the rows to another engine'
   return new OperatorError(
     'rows.other-engine',
-    `The rows of ${directory} are kept by ${name}.`,
-    advise(`Start the agent ${how}`, ...(first ? [{ ...first, why }, ...others] : [])),
+    `The rows of ${directory} are stored in ${name}.`,
+    advise(msg`Start the agent ${how}`, ...(first ? [{ ...first, why }, ...others] : [])),
   )
 }

@@ -90,9 +90,16 @@ export async function openData(
     tell: (finding) => findings?.tell(finding),
     onEarlier: (found) => {
       const { next, steps } = tellEarlier()
-      say('error', `The rows of this node are an earlier copy. ${next}`, steps)
+      say(
+        'error',
+        `The disk of this node is stale: it is missing writes that it had acknowledged. ${next}`,
+        steps,
+      )
       void noteEarlier(dataDir, found).catch((error: unknown) =>
-        say('warn', `The next start will not know of that: ${errorText(error)}`),
+        say(
+          'warn',
+          `Cannot record that the disk is stale, so a restart will forget it: ${errorText(error)}`,
+        ),
       )
     },
   })
@@ -124,7 +131,7 @@ export async function openData(
       keyValue.mender.tell = (finding) => own.tell(finding)
       load = new LoadReport(() => stored.size(), given)
       const onWait = (move: string, why: string): void =>
-        say('warn', `The movement ${move} waits here for ${why}`)
+        say('warn', `Streaming for range movement ${move} is waiting for ${why}`)
       reports = [
         reportCopies(() => mover.progress(), given, onWait),
         reportRepair(() => ({ proofs: repairer.proofs, hints: hints.all }), given),
@@ -161,7 +168,7 @@ async function openRows(
   const reserve = dataReserve * MIB
   const opened: { close(): Promise<void> }[] = []
   try {
-    const given = open && { name: name || 'of this program', open }
+    const given = open && { name: name || '(supplied by the application)', open }
     const engine = given ?? (name === '' ? undefined : await engineFrom(name))
     const told = { heard: hear, onCut: cut, onLoss, onBack }
     const kept = { directory: rowsIn(dataDir), reserve, anew, ...told }

@@ -62,7 +62,8 @@ export class ClientConnection {
           return true
         },
         fail: reject,
-        late: () => reject(new RpcError('timeout', `no answer to ${method} within ${timeout} ms`)),
+        late: () =>
+          reject(new RpcError('timeout', `no response to ${method} within ${timeout} ms`)),
       })
       this.wire.send('ask', call, Buffer.from(method), body)
     })
@@ -101,7 +102,8 @@ export class ClientConnection {
   }
 
   private begin(number: number, call: FramedCall): void {
-    if (this.wire.ended) call.fail(this.denied ?? new RpcError('broken', 'the connection is over'))
+    if (this.wire.ended)
+      call.fail(this.denied ?? new RpcError('broken', 'the connection is closed'))
     else this.calls.begin(number, call)
   }
 
@@ -129,12 +131,16 @@ function denial({ head, body }: Frame): RpcError {
 }
 
 /** An agent without --kv takes the introduction for junk, and closes the connection. */
-const UNWELCOME = 'no connection came about: it is gone, or was started without --kv'
+const UNWELCOME =
+  'the peer closed the connection during the handshake: it has stopped, or runs without the key-value store'
 
 function endingError(why: WireEnding, welcomed: boolean): RpcError {
-  if (why === 'refused') return new RpcError('unreachable', 'nobody listens there')
+  if (why === 'refused') return new RpcError('unreachable', 'connection refused')
   if (why === 'lost' && !welcomed) return new RpcError('unreachable', UNWELCOME)
-  return new RpcError('broken', why === 'lost' ? 'the connection broke' : `a ${why} frame came`)
+  return new RpcError(
+    'broken',
+    why === 'lost' ? 'connection lost' : `received an invalid frame (${why})`,
+  )
 }
 
 function openingBytes(method: string, from: Uint8Array): Uint8Array {
@@ -212,7 +218,7 @@ class IncomingStream {
   private news(timeout: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new RpcError('timeout', `no piece within ${timeout} ms`)),
+        () => reject(new RpcError('timeout', `no stream chunk within ${timeout} ms`)),
         timeout,
       )
       this.wake = () => {

@@ -31,9 +31,9 @@ export function readIntroduction(bytes: Uint8Array): Introduction | undefined {
 /** Why two nodes must not exchange rows; undefined when they may. */
 export function objection(own: Introduction, other: Introduction): string | undefined {
   if (own.cluster !== other.cluster)
-    return `this is the cluster ${own.cluster}, and not ${other.cluster}`
+    return `this node belongs to cluster ${own.cluster}, not ${other.cluster}`
   if (own.clusterId === other.clusterId || own.clusterId === '' || other.clusterId === '')
     return undefined
   const [ours, theirs] = [own.clusterId.slice(0, 12), other.clusterId.slice(0, 12)]
-  return `this is the ring ${ours} of ${own.cluster}, and not ${theirs}`
+  return `this node belongs to ring ${ours} of cluster ${own.cluster}, not ring ${theirs}`
 }

@@ -152,7 +152,8 @@ export class ServerConnection {
   ): Promise<void> {
     const stream: OutgoingStream = { credit: CREDIT_BYTES, left: false, wake: () => undefined }
     try {
-      if (this.streams.size >= STREAMS) throw new Error(`${STREAMS} streams are open already`)
+      if (this.streams.size >= STREAMS)
+        throw new Error(`the limit of ${STREAMS} open streams is reached`)
       this.streams.set(call, stream)
       const { method, from } = readOpening(head)
       await this.sendPieces(call, stream, this.serving().stream(method, body, from, address))
@@ -198,7 +199,7 @@ export class ServerConnection {
 
   private serving(): Service {
     const service = this.host.service()
-    if (service === undefined) throw new Error('this node answers no questions yet')
+    if (service === undefined) throw new Error('this node is not ready for requests yet')
     return service
   }
 }

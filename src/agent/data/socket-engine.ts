@@ -116,7 +116,7 @@ class Connection {
       throw error
     }
     const connection = new Connection(socket)
-    let why = 'it has closed the connection'
+    let why = 'it closed the connection'
     socket.on('error', (error) => (why = errorText(error)))
     socket.on('close', () => {
       over()
@@ -140,14 +140,15 @@ class Connection {
 
   private take(piece: Buffer): void {
     const frames = this.frames.push(piece)
-    if (frames === 'oversized')
-      return this.refuse(`it answers with more than ${ANSWER_BYTES} bytes`)
+    if (frames === 'oversized') return this.refuse(`its response exceeds ${ANSWER_BYTES} bytes`)
     for (const frame of frames) {
       const fields = fieldsIn(frame)
       const first = this.waiting.shift()
       if (fields === undefined || first === undefined) {
         if (first !== undefined) this.waiting.unshift(first)
-        return this.refuse(first ? 'its answer cannot be read' : 'it answers what nobody asked')
+        return this.refuse(
+          first ? 'its response is malformed' : 'it sent a response without a request',
+        )
       }
       first.resolve(fields)
     }
@@ -162,7 +163,7 @@ function entriesOf(fields: readonly FrameField[]): Entry[] {
   return Array.from({ length: Math.ceil(fields.length / 2) }, (_, i) => {
     const [key, value] = [fields[2 * i], fields[2 * i + 1]]
     if (key && value) return { key, value }
-    throw new Error('it gives an entry without a key or without a value')
+    throw new Error('it returned an entry without a key or value')
   })
 }
 

@@ -128,7 +128,7 @@ export function withSum({ key, value }: Change): Change {
 }
 
 export function damagedRow(key: Uint8Array, cause?: unknown): DamagedRow {
-  return new DamagedRow(key, 'A row is not as it was written: its checksum does not fit.', cause)
+  return new DamagedRow(key, 'A row is corrupt: checksum mismatch.', cause)
 }
 
 /**

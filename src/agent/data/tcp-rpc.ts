@@ -122,7 +122,7 @@ export class TcpRpc implements Rpc {
   }
 
   private get crowded(): string {
-    return `this node has ${this.servers.taken} connections of others, and takes no more`
+    return `this node has reached its limit of ${this.servers.taken} incoming connections`
   }
 
   private clientTo(to: Address, lane: string): ClientConnection {
@@ -174,5 +174,5 @@ export class TcpRpc implements Rpc {
 }
 
 function closed(): RpcError {
-  return new RpcError('closed', 'this end is closed')
+  return new RpcError('closed', 'the RPC endpoint is closed')
 }

@@ -150,7 +150,7 @@ export class WatchedEngine implements Engine {
         empty = next.value.length === 0 ? empty + 1 : 0
         if (empty > EMPTY_BATCHES && this.care.onCut === undefined)
           throw this.known(
-            new Error('`scan` yields empty arrays for ever: return at the first one'),
+            new Error('`scan` keeps yielding empty arrays; it must return when no rows are left'),
           )
         yield* batchesOf(next.value)
         // An engine that works in this thread would otherwise block it for the whole scan.
@@ -172,7 +172,7 @@ export class WatchedEngine implements Engine {
         if (first === undefined) return
         onCut?.()
         if (before !== undefined && compareBytes(before, first) === 0)
-          throw this.heard(this.known(new Error('it does not drop what it is told to')))
+          throw this.heard(this.known(new Error('`drop` did not delete the requested keys')))
         before = first
       }
     })
@@ -232,7 +232,7 @@ export class WatchedEngine implements Engine {
   }
 
   private check(): void {
-    if (this.closed) throw new StorageError('closed', 'The store is closed.', 'Open it again.')
+    if (this.closed) throw new StorageError('closed', 'The store is closed.', 'Reopen it.')
   }
 
   /** The answer of the engine within the deadline. @throws {StorageError} for whatever the engine throws */
@@ -283,8 +283,8 @@ export class WatchedEngine implements Engine {
     if (trouble === 'full' || isFull(error) || NO_ROOM.test(text)) return this.full(text, error)
     return new StorageError(
       trouble ?? 'failed',
-      `The engine ${this.care.name} failed (${text}).`,
-      'See its own messages: rows are taken again once it works.',
+      `The storage engine ${this.care.name} failed (${text}).`,
+      'Check its log. Writes resume as soon as it works again.',
       error,
     )
   }
@@ -292,8 +292,8 @@ export class WatchedEngine implements Engine {
   private full(why: string, error?: unknown): StorageError {
     return new StorageError(
       'full',
-      `There is no room left for the engine ${this.care.name} (${why}).`,
-      'Free some room on that disk: the agent then continues by itself.',
+      `The storage engine ${this.care.name} is out of space (${why}).`,
+      'Free some space or inodes on its disk. The agent then recovers without a restart.',
       error,
     )
   }
@@ -302,8 +302,8 @@ export class WatchedEngine implements Engine {
     const seconds = (this.care.patience ?? PATIENCE) / 1000
     return new StorageError(
       'failed',
-      `The engine ${this.care.name} has not answered for ${seconds} s.`,
-      'See what holds it up, or start it again: rows are taken again once it answers.',
+      `The storage engine ${this.care.name} has not responded for ${seconds} s.`,
+      'Find out what blocks it, or restart it. Writes resume as soon as it responds.',
     )
   }
 }
@@ -312,12 +312,14 @@ export class WatchedEngine implements Engine {
 
 function batchesIn(scan: AsyncIterable<readonly Entry[]>): AsyncIterator<readonly Entry[]> {
   if (typeof scan === 'object' && Symbol.asyncIterator in scan) return scan[Symbol.asyncIterator]()
-  throw new TypeError('`scan` is no async generator: write `async *scan`')
+  throw new TypeError('`scan` must be an async generator (`async *scan`)')
 }
 
 function checkBatch(batch: readonly Entry[]): void {
   if (!Array.isArray(batch))
-    throw new TypeError(`\`scan\` yields ${described(batch)}, not an array of { key, value }`)
+    throw new TypeError(
+      `\`scan\` yielded ${described(batch)} instead of an array of { key, value }`,
+    )
   for (const { key, value } of batch) {
     checkBytes('scan', key)
     checkBytes('scan', value)
@@ -326,7 +328,7 @@ function checkBatch(batch: readonly Entry[]): void {
 
 function checkBytes(call: string, value: unknown): void {
   if (!ArrayBuffer.isView(value))
-    throw new TypeError(`\`${call}\` gives ${described(value)}, not bytes`)
+    throw new TypeError(`\`${call}\` returned ${described(value)} instead of bytes`)
 }
 
 /** By a property `trouble` adapters can say what is wrong without importing a class. */

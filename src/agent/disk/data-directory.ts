@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
-import { shellWord } from '../../base/shell-word.js'
+import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { say } from '../../base/advice.js'
 import { StorageError, type StorageTrouble } from '../../rows/storage.js'
 import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
@@ -83,7 +83,7 @@ class Damage extends Error {}
 export async function openDataDirectory(
   directory: string,
   cluster: string,
-  warn: (text: string) => void = () => undefined,
+  warn: (text: MessageText) => void = () => undefined,
   given?: Parameters<typeof startAnew>[0] & Pick<Configuration, 'name'>,
 ): Promise<Opened> {
   const state = join(directory, 'state')
@@ -103,7 +103,7 @@ export async function openDataDirectory(
       const restored = hasLost ? recoverGeneration(found, witness) : found
       checkMemory(witness, restored)
       const read = restoreRing(stored)
-      if (read.kind === 'damaged') throw new Damage(`the entry ${read.key} cannot be read`)
+      if (read.kind === 'damaged') throw new Damage(`the entry ${read.key} is malformed`)
       checkFeatures(read.ring, directory)
       if (isRolledBack) await noteLoss(directory, COMMIT_COUNTER_FILE)
       if (restored !== null && restored !== found)
@@ -135,7 +135,7 @@ export async function openDataDirectory(
       const keyring = witness?.ownKeys === true ? ownKeyring(directory) : ''
       const told = given ?? { ...UNTOLD, dataDir: directory, keyring }
       const former = { as: nameOf(told), ...(witness?.others && { others: witness.others }) }
-      const what = `is damaged: ${errorText(error)}. No entry in it was changed.`
+      const what = `is corrupt: ${errorText(error)}. No entry in it was modified.`
       const anew = startAnew(told, former)
       throw new OperatorError('data.damaged', `The data directory ${directory} ${what}`, anew)
     }
@@ -144,12 +144,12 @@ export async function openDataDirectory(
 }
 
 /** A node mutes itself for the seat among the voters of the locks that its state shows. It may have lost a later one. */
-const MUTED =
-  'This node does not vote on changes of the ring any more. It may still vote on locks. `murmur doctor` says what to do.'
+const MUTED = msg`This node no longer votes on ring changes, but may still vote on locks.
+  Run ${command('doctor')} for the next steps.`
 
-function lossIn(directory: string, { muted }: RestoredRing): string {
-  const mute = muted ? ` ${MUTED}` : ''
-  return `The data directory ${directory} is damaged: ${STATE_LOST.what}.${mute} ${STATE_LOST.next}`
+function lossIn(directory: string, { muted }: RestoredRing): MessageText {
+  const mute = muted ? msg` ${MUTED}` : ''
+  return msg`The data directory ${directory} is corrupt: ${STATE_LOST.what}.${mute} ${STATE_LOST.next}`
 }
 
 function isTrouble(error: unknown, trouble: StorageTrouble): boolean {
@@ -175,19 +175,18 @@ async function checkFiles(
   if (await lacksCurrent(state)) throw new Damage('state/CURRENT is missing')
   const log = await damagedLog(state, true)
   if (log === undefined) return
-  if (!(await repairLog(state, log)))
-    throw new Damage(`state/${log} holds a record that is not whole`)
+  if (!(await repairLog(state, log))) throw new Damage(`state/${log} contains a corrupt record`)
   warn(
-    `state/${log} in the data directory ${directory} ended with half a record, of a write ` +
-      'that its disk had refused. The half record was removed; everything that was ' +
-      'acknowledged is there.',
+    `state/${log} in the data directory ${directory} contained a partial record from a ` +
+      'failed write. The record was removed. ' +
+      'No acknowledged write was lost.',
   )
 }
 
 /** Whose directory it is shows before the database is touched. */
 function checkOwner(witness: Witness | undefined, directory: string, cluster: string): void {
   if (witness === undefined) return
-  if (witness.format > WITNESS_FORMAT) throw newer(directory, `it has format ${witness.format}`)
+  if (witness.format > WITNESS_FORMAT) throw newer(directory, `format version ${witness.format}`)
   if (witness.cluster !== cluster) throw foreign(directory, witness.cluster, cluster)
 }
 
@@ -206,13 +205,16 @@ function checkMemory(witness: Witness | undefined, restored: Restored | null): v
   if (witness === undefined) return
   const highest = Math.max(restored?.generation ?? 0, restored?.outrun ?? 0)
   const same = restored?.hostId === witness.hostId && highest >= witness.generation
-  if (!same) throw new Damage(`it has forgotten generation ${witness.generation} of its node`)
+  if (!same)
+    throw new Damage(
+      `the state database is older than witness.json (generation ${witness.generation}), or belongs to another node`,
+    )
 }
 
 /** A ring of a feature level that this program does not understand. */
 function checkFeatures({ record }: RestoredRing, directory: string): void {
   const used = record?.record.features ?? 0
-  if (used > FEATURES) throw newer(directory, `its ring uses features up to ${used}`)
+  if (used > FEATURES) throw newer(directory, `its ring is at feature level ${used}`)
 }
 
 function restoredFrom(
@@ -229,9 +231,9 @@ function restoredFrom(
     case 'foreign':
       throw foreign(directory, answer.cluster, cluster)
     case 'newer':
-      throw newer(directory, `it has format ${answer.format}`)
+      throw newer(directory, `format version ${answer.format}`)
     case 'damaged':
-      throw new Damage(`the entry ${answer.key} cannot be read`)
+      throw new Damage(`the entry ${answer.key} is malformed`)
   }
 }
 
@@ -254,7 +256,7 @@ async function known(error: unknown, directory: string, holder: string): Promise
   return new OperatorError(
     'data.locked',
     `The data directory ${directory} is in use by ${who}.`,
-    'If that is the agent of this host, it runs already: kill it only if `murmur info` gets no answer. A further node needs a --data-dir of its own.',
+    msg`If that process is this host's agent, it is already running; kill it only if ${command('info')} gets no response. An additional node needs its own ${setting('dataDir')}.`,
     error,
   )
 }
@@ -262,15 +264,15 @@ async function known(error: unknown, directory: string, holder: string): Promise
 function foreign(directory: string, theirs: string, cluster: string): OperatorError {
   return new OperatorError(
     'data.foreign',
-    `The data directory ${directory} belongs to the cluster ${theirs}, not to ${cluster}.`,
-    `Give --cluster ${shellWord(theirs)}. A node of ${cluster} on this host needs a --data-dir of its own.`,
+    `The data directory ${directory} belongs to cluster ${theirs}, not ${cluster}.`,
+    msg`Start the agent with ${setting('cluster', theirs)}. To run a node of ${cluster} on this host, give it its own ${setting('dataDir')}.`,
   )
 }
 
 function newer(directory: string, why: string): OperatorError {
   return new OperatorError(
     'data.newer',
-    `The data directory ${directory} was written by a newer murmur (${why}).`,
+    `The data directory ${directory} was written by a newer version of murmur (${why}).`,
     'Run that version or a later one.',
   )
 }
@@ -293,7 +295,7 @@ export function cureFor(error: unknown, directory: string): string {
     existsSync(directory)
   )
     return `${say({ do: 'run', argv: ['sudo', 'chown', '-R', userHere(), directory] })} Then start the agent again.`
-  return 'Make it a directory that this user may write, and start the agent again.'
+  return "Make sure that it is a directory that the agent's user can write to, then start the agent again."
 }
 
 /** The user of this process; its number where it has no name, as in some containers. */

@@ -27,7 +27,7 @@ const system: Disks = {
     new Promise((resolve, reject) => {
       execFile('stat', ['-f', '-c', '%S', directory], (error, printed) => {
         if (error === null) resolve(Number(printed))
-        else reject(new Error('stat does not tell it', { cause: error }))
+        else reject(new Error('stat did not report the fragment size', { cause: error }))
       })
     }),
 }
@@ -80,7 +80,7 @@ export class DiskReserve {
     this.isShort = free < this.bytes
     if (!this.isShort) this.unlooked = 0
     if (!this.isShort || (isFreeing && free >= FOR_DELETING)) return undefined
-    return `${inMib(free)} are free, ${inMib(this.bytes)} are kept`
+    return `${inMib(free)} free, ${inMib(this.bytes)} reserved`
   }
 }
 

@@ -214,7 +214,7 @@ export class LevelFile {
   private known(error: unknown): StorageError {
     const { closed, directory } = this
     if (!closed) return storageError(directory, error)
-    return new StorageError('closed', `The store ${directory} is closed.`, 'Open it again.')
+    return new StorageError('closed', `The store ${directory} is closed.`, 'Reopen it.')
   }
 }
 
@@ -250,8 +250,8 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
     const [why] = errorText(error).split('\n')
     throw new OperatorError(
       'data.unwritable',
-      `Nothing can be stored, because the package classic-level cannot be loaded (${why}).`,
-      'Install murmur again on this host, with its dependencies.',
+      `Cannot store data, because the package classic-level failed to load (${why}).`,
+      'Reinstall murmur and its dependencies on this host.',
       error,
     )
   }
@@ -261,7 +261,7 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
 async function checkFiles(directory: string, allowsZeroedTail: boolean): Promise<void> {
   if (await lacksCurrent(directory)) throw damaged(directory, 'CURRENT is missing')
   const log = await damagedLog(directory, allowsZeroedTail)
-  if (log !== undefined) throw damaged(directory, `${log} holds a record that is not whole`)
+  if (log !== undefined) throw damaged(directory, `${log} contains a corrupt record`)
 }
 
 export function storageError(directory: string, error: unknown): StorageError {
@@ -270,7 +270,7 @@ export function storageError(directory: string, error: unknown): StorageError {
   const codes = errorCodes(error)
   if (codes.includes('LEVEL_LOCKED')) {
     const what = `The store ${directory} is in use by another process.`
-    return new StorageError('locked', what, 'Stop that process, or give another directory.', error)
+    return new StorageError('locked', what, 'Stop that process, or use another directory.', error)
   }
   const fault = diagnoseDiskFault(error, directory)
   if (fault !== undefined) return createFaultError(directory, fault, text, error)
@@ -278,8 +278,8 @@ export function storageError(directory: string, error: unknown): StorageError {
     return damaged(directory, text, error)
   return new StorageError(
     'failed',
-    `The store ${directory} cannot be used (${text}).`,
-    'Make it a directory that this user may write, or repair the disk.',
+    `Cannot use the store ${directory} (${text}).`,
+    "Check that it is a directory that the agent's user can write to, and that the disk is healthy.",
     error,
   )
 }
@@ -287,8 +287,8 @@ export function storageError(directory: string, error: unknown): StorageError {
 function hanging(directory: string, patience: number): StorageError {
   return new StorageError(
     'failed',
-    `The disk of the store ${directory} has not answered for ${patience / 1000} s.`,
-    'Look after that disk: the agent continues by itself once it answers.',
+    `The disk of the store ${directory} has not responded for ${patience / 1000} s.`,
+    'Check that disk. The agent recovers as soon as it responds.',
   )
 }
 
@@ -310,8 +310,8 @@ function createFaultError(
 export function damaged(directory: string, what: string, error?: unknown): StorageError {
   return new StorageError(
     'damaged',
-    `The store ${directory} is damaged: ${what}. Nothing in it was changed.`,
-    'If `murmur status` shows the others up, replace this node.',
+    `The store ${directory} is corrupt: ${what}. It was not modified.`,
+    'If the other nodes are up, replace this node.',
     error,
   )
 }

@@ -31,7 +31,9 @@ export async function closeToOthers(
     if (!(await isShared(directory))) await chmodWhereOpen(directory)
     for (const name of OWN) await closeAll(join(directory, name))
   } catch (error) {
-    warn(`Others may be able to read ${directory}: its mode cannot be set (${errorText(error)}).`)
+    warn(
+      `Other users may be able to read ${directory}: cannot restrict its permissions (${errorText(error)}).`,
+    )
   }
 }
 

@@ -49,8 +49,8 @@ export async function openStopped(directory: string): Promise<StoppedNode> {
 function noNode(directory: string): OperatorError {
   return new OperatorError(
     'recover.none',
-    `The data directory ${directory} holds no record of a ring.`,
-    'Name the directory of an agent that was a member.',
+    `The data directory ${directory} contains no ring record.`,
+    'Specify the data directory of an agent that was a member of the ring.',
   )
 }
 

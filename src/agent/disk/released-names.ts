@@ -4,6 +4,7 @@
  * other nodes know no other; the operator is told how to write it.
  */
 import type { HostId } from '../../gossip/identity.js'
+import type { MessageText } from '../../base/message.js'
 import { memberOf, type RingRecord } from '../../cluster/record/record.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { openDataDirectory, openNothing, type Opened } from './data-directory.js'
@@ -12,7 +13,7 @@ import { OperatorError } from '../failure.js'
 /** What released builds made of names, by setting. */
 export type Misread = Readonly<Record<string, string>>
 
-type Warn = (text: string) => void
+type Warn = (text: MessageText) => void
 
 interface Held {
   readonly configuration: Configuration
@@ -67,7 +68,7 @@ function namesIn(record: RingRecord, hostId: HostId) {
 
 function told(key: string, written: string, held: string, where: string): string {
   return (
-    `${key}: ${written} was read as ${held} by an earlier version, and ${where} knows this ` +
-    `node by that name. The node keeps the name ${held}: write ${key}: "${held}" to say so.`
+    `An earlier version read ${key}: ${written} as ${held}, and ${where} still uses that ` +
+    `value, so the node keeps it. To silence this warning, write ${key}: "${held}".`
   )
 }

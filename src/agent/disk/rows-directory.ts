@@ -3,6 +3,7 @@
  * or does not know of them, must not answer for their ranges.
  */
 import { advise, type AdvisedStep } from '../../base/advice.js'
+import { msg, setting } from '../../base/message.js'
 import { existsSync, readdirSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -66,15 +67,14 @@ function isEmpty(directory: string): boolean {
 function forgotten(directory: string): OperatorError {
   return new OperatorError(
     'data.forgotten',
-    `The data directory ${directory} holds rows, and this agent was started without --kv.`,
-    `Start it with --kv; if nobody needs these rows any more, move ${directory}/rows away.`,
+    msg`The data directory ${directory} contains rows, but the agent was started without ${setting('kv')}.`,
+    msg`Start it with ${setting('kv')}. If the rows are no longer needed, move ${directory}/rows elsewhere.`,
   )
 }
 
 /** The other replicas have the rows of a disk that is of no more use. */
 export function ifLost([first, ...others]: readonly AdvisedStep[]): readonly AdvisedStep[] {
-  const why =
-    'if its rows cannot be brought back, and `murmur status` on another host shows the others up'
+  const why = 'if its rows cannot be restored and all other nodes are up'
   return first === undefined ? [] : [{ ...first, why }, ...others]
 }
 
@@ -82,7 +82,7 @@ export function ifLost([first, ...others]: readonly AdvisedStep[]): readonly Adv
 function missing(rows: string, anew: readonly AdvisedStep[]): OperatorError {
   return new OperatorError(
     'rows.missing',
-    `This node kept rows in ${rows}, and nothing is there any more.`,
-    advise('Bring them back: is their disk mounted?', ...ifLost(anew)).steps,
+    `This node stored rows in ${rows}, but that directory is now missing or empty.`,
+    advise('Check that their disk is mounted, or restore the directory.', ...ifLost(anew)).steps,
   )
 }

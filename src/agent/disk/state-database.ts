@@ -143,7 +143,7 @@ function decodeBatchNumber(summary: Uint8Array): number | undefined {
   return from.failed ? undefined : batchNumber
 }
 
-const SUM_DIFFERS = 'its entries do not add up to the sum stored with them'
+const SUM_DIFFERS = 'its entries do not match the stored checksum'
 
 /** Where the sum is kept, beside the keys that it covers. */
 export const SUM_KEY = '~sum'

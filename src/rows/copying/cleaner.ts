@@ -117,7 +117,8 @@ export class Cleaner {
       for await (const batch of this.parts.storage.scan(span)) {
         const last = batch[batch.length - 1]
         if (last === undefined || !may()) return undefined
-        if (this.parts.isRead?.() === true) throw new Error('a snapshot needs these rows')
+        if (this.parts.isRead?.() === true)
+          throw new Error('a snapshot is still reading these rows')
         await this.parts.pace.take(sizeOf(batch))
         const next = behind(span, last.key).from
         for (const owner of owners) await this.hand({ from, to: next }, batch, owner, may)
@@ -143,7 +144,7 @@ export class Cleaner {
     may: () => boolean,
   ): Promise<void> {
     const address = this.parts.sight.addressOf(owner)
-    if (address === undefined) throw new Error('an owner has no address')
+    if (address === undefined) throw new Error('the address of a new replica is unknown')
     const { rpc } = this.parts
     const ask = (method: string, body: Uint8Array): Promise<Uint8Array> =>
       rpc.ask(address, method, addressedBytes({ of: owner, body }), ASKED)

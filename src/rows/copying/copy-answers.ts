@@ -67,10 +67,10 @@ export class CopyAnswers implements Service {
 
   answer(method: string, bytes: Uint8Array): Promise<Uint8Array> {
     const asked = readAddressed(bytes)
-    if (asked === undefined) return Promise.reject(new Error('the question cannot be read'))
+    if (asked === undefined) return Promise.reject(new Error('malformed request'))
     const { of, body } = asked
     if (of !== this.parts.sight.self)
-      return Promise.reject(new Error(`this node is not ${of}, which is asked`))
+      return Promise.reject(new Error(`the request is addressed to another node (${of})`))
     if (method === DIGEST) return this.digest(body).catch(unlike)
     if (method === HAND) return this.takeHanded(body)
     if (method === BOUNDS) return this.bounds(body)
@@ -105,7 +105,7 @@ export class CopyAnswers implements Service {
   /** The span that a request asks for. @throws {Error} while this node may not be the source of it */
   private permitted(body: Uint8Array): CopyRequest {
     const request = readRequest(body)
-    if (request === undefined) throw new Error('the request cannot be read')
+    if (request === undefined) throw new Error('malformed streaming request')
     const objection = objectionTo(request, this.parts.sight)
     if (objection !== undefined) throw new Error(objection)
     return request
@@ -113,7 +113,7 @@ export class CopyAnswers implements Service {
 
   private async digest(body: Uint8Array): Promise<Uint8Array> {
     const asked = readSpanBytes(body)
-    if (asked === undefined) throw new Error('the span cannot be read')
+    if (asked === undefined) throw new Error('malformed key range')
     const { storage, hash } = this.parts
     if (asked.most === undefined) return digestBytes(await storage.digest(asked))
     const digester = new Digester(hash?.())
@@ -133,13 +133,13 @@ export class CopyAnswers implements Service {
 
   private async takeHanded(body: Uint8Array): Promise<Uint8Array> {
     const handed = readHanded(body)
-    if (handed === undefined) throw new Error('the rows cannot be read')
+    if (handed === undefined) throw new Error('malformed rows')
     return this.take(handed.rows, handed)
   }
 
   private async take(body: Uint8Array, handing?: Handing): Promise<Uint8Array> {
     const entries = unpacked(body)
-    if (entries === undefined) throw new Error('the rows cannot be read')
+    if (entries === undefined) throw new Error('malformed rows')
     this.checkTaken(entries, handing)
     await this.parts.versions.mergeRun(entries, true)
     // If the range has moved meanwhile, its new replica may lack these rows. The error has them sent again.
@@ -170,10 +170,12 @@ export function objectionTo(
   node: Pick<CopySight, 'self' | 'epoch' | 'trusted' | 'isUnderWay'>,
 ): string | undefined {
   // Another node, without the rows, may live at its address by now.
-  if (of !== node.self) return `this node is not ${of}, which is to be copied`
+  if (of !== node.self) return `this node is not the streaming source (${of})`
   if (!node.trusted) return DISTRUSTED
-  if (node.epoch < epoch) return `this node acts on epoch ${node.epoch} only`
-  return node.isUnderWay(move) ? undefined : `the movement ${move} is not under way here`
+  if (node.epoch < epoch) return `this node is still at epoch ${node.epoch}`
+  return node.isUnderWay(move)
+    ? undefined
+    : `range movement ${move} is not in progress on this node`
 }
 
 /** Whether a question was refused by a released build, which does not know it. */

@@ -524,7 +524,7 @@ async function boundsOf(
     throw error
   })
   const bounds = readBounds(bytes)
-  if (bounds === undefined) throw new Error('promises came that cannot be read')
+  if (bounds === undefined) throw new Error('the source sent malformed repair watermarks')
   return bounds
 }
 
@@ -600,7 +600,7 @@ async function* piecesOf(
 /** Waits until rows may be stored. @throws {Error} where the movement has ended meanwhile: they would stay for good */
 async function inPace(bytes: Uint8Array, { paces, isWanted }: SpanParts): Promise<void> {
   for (const pace of paces) await pace.take(bytes.length)
-  if (!isWanted()) throw new Error('the movement is over')
+  if (!isWanted()) throw new Error('the range movement has ended')
 }
 
 async function compare(from: Address, request: CopyRequest, parts: SpanParts): Promise<void> {
@@ -628,8 +628,12 @@ async function fetchAgain(from: Address, request: CopyRequest, parts: SpanParts)
     for (const { key, value } of rows) if (placeOf(value) > 0) theirs.add(key.join())
     await versions.mergeRun(rows)
     if (await versions.holds(rows)) continue
-    const message = 'The store does not hold rows that it has acknowledged.'
-    throw new StorageError('damaged', message, 'Check its disk; the movement waits for it.')
+    const message = 'The store is missing rows that it reported as written.'
+    throw new StorageError(
+      'damaged',
+      message,
+      'Check its disk. The range movement is waiting for this node.',
+    )
   }
   await shed(request, theirs, parts)
 }
@@ -650,7 +654,7 @@ async function shed(
 
 function rowsIn(bytes: Uint8Array): Entry[] {
   const entries = unpacked(bytes)
-  if (entries === undefined) throw new Error('rows came that cannot be read')
+  if (entries === undefined) throw new Error('the source sent malformed rows')
   return entries
 }
 

@@ -85,15 +85,17 @@ export class Snapshots implements Pick<Service, 'stream'> {
   async *stream(method: string, body: Uint8Array, from: Uint8Array): AsyncGenerator<Piece, void> {
     const { sight } = this.parts
     if (method !== METHOD) throw unknownStream(method)
-    if (readAddressed(body)?.of !== sight.self) throw new Error('this node is not the one asked')
-    if (from.length > 0) throw new Error('the connection broke, and a snapshot begins anew')
+    if (readAddressed(body)?.of !== sight.self)
+      throw new Error('the request is addressed to another node')
+    if (from.length > 0)
+      throw new Error('the connection was lost, and a snapshot cannot be resumed')
     if (!sight.trusted) throw new Error(DISTRUSTED)
     const isInParts = readAddressed(body)?.body[0] === IN_PARTS[0]
     let position: Uint8Array = ALL_ROWS.from
     for await (const part of this.own()) {
       position = part.damaged[0] ?? part.rows.at(-1)?.key ?? successor(position)
       if (isInParts) yield { position, bytes: partBytes(part) }
-      else if (part.damaged.length > 0) throw new Error('a row of this node is damaged')
+      else if (part.damaged.length > 0) throw new Error('a row on this node is corrupt')
       else if (part.rows.length > 0) yield { position, bytes: packed(part.rows) }
     }
   }
@@ -153,7 +155,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
         const keyspace = keyspaceIn(key) ?? ''
         if (partial === undefined)
           throw new Error(
-            `a row of ${keyspace} is damaged on ${this.parts.sight.nameOf(hostId)}, and too few others have it; --partial saves the other rows`,
+            `a row in keyspace ${keyspace} is corrupt on ${this.parts.sight.nameOf(hostId)}, and too few other replicas have it; use --partial to save the remaining rows`,
           )
         partial(keyspace)
       }
@@ -220,12 +222,12 @@ export class Snapshots implements Pick<Service, 'stream'> {
     const { rpc, sight } = this.parts
     const address = sight.addressOf(hostId)
     const name = sight.nameOf(hostId)
-    if (address === undefined) throw new Error(`the address of ${name} is not known`)
+    if (address === undefined) throw new Error(`the address of ${name} is unknown`)
     const body = addressedBytes({ of: hostId, body: IN_PARTS })
     try {
       for await (const { bytes } of rpc.open(address, METHOD, body, SILENCE)) {
         const part = readPart(bytes)
-        if (part === undefined) throw new Error('it sent rows that cannot be read')
+        if (part === undefined) throw new Error('it sent malformed rows')
         yield part
       }
     } catch (error) {

@@ -133,7 +133,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== LEFT) throw unknownQuestion(method)
     const asker = readAsker(body)
-    if (asker === undefined) throw new Error('the question cannot be read')
+    if (asker === undefined) throw new Error('malformed catch-up request')
     return Uint8Array.of((await this.isLeft(asker)) ? 1 : 0)
   }
 

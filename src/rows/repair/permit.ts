@@ -20,13 +20,13 @@ export function objectionToRound(
   { self, record, trusted }: RoundSight,
   ownLife: number,
 ): string | undefined {
-  if (to !== self) return `this node is not ${to}, which is asked`
+  if (to !== self) return `the request is addressed to another node (${to})`
   if (!trusted) return DISTRUSTED
-  if (record?.epoch !== epoch) return `this node acts on epoch ${record?.epoch ?? 0}`
-  if (!hasFeature(record.features, 'repair')) return 'some member may not know of promises'
-  if (life !== 0 && life !== ownLife) return 'this node was started anew meanwhile'
+  if (record?.epoch !== epoch) return `this node is at epoch ${record?.epoch ?? 0}`
+  if (!hasFeature(record.features, 'repair')) return 'repair needs feature level 2'
+  if (life !== 0 && life !== ownLife) return 'this node restarted during the repair round'
   if (isMoving(record, keyspace, range)) return 'the range is moving'
   const places = placesOf(record, { keyspace, token: range.right })
   const areReplicas = places && keeps(places.reads, self) && keeps(places.reads, by)
-  return areReplicas === true ? undefined : 'the two do not both keep the range'
+  return areReplicas === true ? undefined : 'the two nodes are not both replicas of the range'
 }

@@ -45,7 +45,8 @@ export class RepairNow implements Pick<Service, 'answer'> {
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== NOW) return Promise.reject(unknownQuestion(method))
     const keyspace = readUtf8(body)
-    if (keyspace === undefined) return Promise.reject(new Error('the keyspace cannot be read'))
+    if (keyspace === undefined)
+      return Promise.reject(new Error('malformed keyspace name in a repair request'))
     this.parts.proving.hasten(keyspace === '' ? undefined : keyspace)
     return Promise.resolve(new Uint8Array())
   }

@@ -23,10 +23,10 @@ export class RepairService implements Pick<Service, 'answer'> {
 
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     const question = method === REPAIR ? readQuestion(body) : undefined
-    if (question === undefined) throw new Error(`${method} cannot be read`)
+    if (question === undefined) throw new Error(`malformed ${method} request`)
     const said = await this.answers.said(question)
     const bytes = said && repairAnswerBytes(said)
-    if (bytes === undefined) throw new Error('this node takes no part in the round')
+    if (bytes === undefined) throw new Error('this node is not participating in the repair round')
     return bytes
   }
 }

@@ -113,9 +113,9 @@ export class BatchWrites {
 
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const batch = readBatch(body)
-    if (batch === undefined) throw new Error(`${BATCH} cannot be read`)
+    if (batch === undefined) throw new Error(`malformed ${BATCH} request`)
     const refused = await this.take(batch)
-    if (refused === undefined) throw new Error('nobody knows which of the rows were stored')
+    if (refused === undefined) throw new Error('the outcome of the batch is unknown')
     return batchReplyBytes({ moment: this.parts.plane.moment, refused })
   }
 

@@ -39,7 +39,15 @@ import {
 } from '../../cluster/plan/places.js'
 import { hasFeature } from '../../cluster/record/features.js'
 import { rowPlace } from '../row.js'
-import { DAMAGED, keyOf, type Answer, type Ask, type Behind, type Request } from './request.js'
+import {
+  DAMAGED,
+  describeRejection,
+  keyOf,
+  type Answer,
+  type Ask,
+  type Behind,
+  type Request,
+} from './request.js'
 import { compareVersions, endOf, type Guard } from '../version.js'
 import { isSameWrite, joined } from '../store/guard.js'
 import { later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
@@ -204,9 +212,9 @@ export class Coordinator {
     if (answer !== undefined && NOT_TAKEN.has(answer.kind)) this.doubts--
     this.unheard--
     if (this.over || current === undefined || attempt !== this.attempts) return []
-    if (answer === undefined) this.said.set(by, 'it cannot be reached')
+    if (answer === undefined) this.said.set(by, 'unreachable')
     else if (answer.kind === 'stale') this.lag(answer.epoch, by)
-    else if (answer.kind === 'refused') this.said.set(by, answer.why)
+    else if (answer.kind === 'refused') this.said.set(by, describeRejection(answer.why))
     else if (answer.kind === 'guarded') this.refusedBy(answer.guard, current.hedgeAt)
     else if (answer.kind === 'late') this.late = Math.max(this.late ?? 0, answer.upTo)
     this.send(current.attempt.heard(by, answer))

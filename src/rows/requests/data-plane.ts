@@ -315,7 +315,7 @@ export abstract class Plane<Caller, Effect> {
     for (const [serial, { coordinator }] of [...this.operations])
       this.fromCoordinator(serial, coordinator.work(now))
     for (const call of this.late)
-      if (!this.ring.isPresent(known(this.calls.get(call), 'a call without an answer').to))
+      if (!this.ring.isPresent(known(this.calls.get(call), 'a pending call').to))
         this.answered(call, undefined)
     return this.drain()
   }
@@ -395,7 +395,7 @@ export abstract class Plane<Caller, Effect> {
   }
 
   private end(operation: Serial, outcome: Outcome): void {
-    const running = known(this.operations.get(operation), 'an operation that ends once')
+    const running = known(this.operations.get(operation), 'a running operation')
     const { steps, client, ask } = running
     for (const call of running.calls) {
       const isLate =

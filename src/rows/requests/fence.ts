@@ -34,20 +34,22 @@ export type Ruling =
  */
 export function rule(request: Request, self: HostId, history: readonly RingRecord[]): Ruling {
   // A node at the address of a former one would else answer for both, and count twice in a quorum.
-  if (request.to !== self) return { kind: 'refuse', why: `it is meant for ${request.to}` }
+  if (request.to !== self)
+    return { kind: 'refuse', why: `the request is addressed to another node (${request.to})` }
   const newest = history.at(-1)
   if (newest === undefined || request.epoch > newest.epoch) return { kind: 'behind' }
   const banned = bannedIn(newest, request.by)
-  if (banned !== undefined) return { kind: 'refuse', why: `its node was ${banned.as}` }
+  if (banned !== undefined)
+    return { kind: 'refuse', why: `the coordinator is no longer a member (${banned.as})` }
   // The question names no row, so any newer record may have changed its replicas.
   if (request.ask.kind === 'moment')
     return request.epoch < newest.epoch ? { kind: 'stale', epoch: newest.epoch } : { kind: 'serve' }
   const place = rowPlace(keyOf(request.ask))
-  if (place === undefined) return { kind: 'refuse', why: 'its key is none' }
+  if (place === undefined) return { kind: 'refuse', why: 'the row key is malformed' }
   if (changedSince(history, place, request.epoch)) return { kind: 'stale', epoch: newest.epoch }
   return isAsked(request, placesOf(newest, place), self)
     ? { kind: 'serve' }
-    : { kind: 'refuse', why: `this node does not keep the key at epoch ${newest.epoch}` }
+    : { kind: 'refuse', why: `this node is not a replica of the key at epoch ${newest.epoch}` }
 }
 // ANCHOR_END: fence
 

@@ -209,17 +209,21 @@ export class KeyValue implements Pick<Service, 'answer'> {
         const { entry, epoch } = tried
         const version = entry.value
         const outcome: Outcome = { kind: 'written', missed: [], attempts: 1, version, epoch }
-        return { kind: 'ended', outcome, stamp: known(stampIn(version), 'the stamp of a write') }
+        return {
+          kind: 'ended',
+          outcome,
+          stamp: known(stampIn(version), 'the timestamp of a write'),
+        }
       }),
     )
   }
 
   /** What becomes of a write that some replicas may have, and that this node has no room to go on with. */
   private leftOff({ value }: Entry): Wrote {
-    const said = [`${this.parts.sight.self}: it has too many operations under way`]
+    const said = [`${this.parts.sight.self}: too many operations in flight`]
     const epoch = this.record?.epoch ?? 0
     const outcome = { kind: 'failed', trouble: 'refused', epoch, short: [], said } as const
-    return { kind: 'ended', outcome, stamp: known(stampIn(value), 'the stamp of a write') }
+    return { kind: 'ended', outcome, stamp: known(stampIn(value), 'the timestamp of a write') }
   }
 
   /** Learns how late the stamps of a row's replicas are. @returns undefined where too few answer */
@@ -290,7 +294,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       return this.batches.answer(body)
     }
     const request = method === ASK ? readRequest(body) : undefined
-    if (request === undefined) return Promise.reject(new Error(`${method} cannot be read`))
+    if (request === undefined) return Promise.reject(new Error(`malformed ${method} request`))
     const now = (this.askedAt = this.time.now())
     return new Promise((resolve) => this.act(this.plane.called(resolve, request, now)))
   }
@@ -465,7 +469,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
       if (taken?.kind === 'gone') this.parts.dispute?.(entry.key)
     }
     const failed = (error: unknown): void =>
-      over(undefined, isFull(error) ? 'its disk is too full to take rows' : undefined)
+      over(undefined, isFull(error) ? 'disk is full' : undefined)
     void this.parts.versions
       .put(entry, origin)
       .then(over, (error: unknown) => this.replace(effect, error).then(over, failed))

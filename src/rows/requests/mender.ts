@@ -76,7 +76,7 @@ export class Mender {
   /** A write has taken the place of a damaged row. */
   overwritten(key: Uint8Array): void {
     const damage = this.known.get(key.join())
-    if (damage !== undefined) this.healed(key, damage, 'and was written again')
+    if (damage !== undefined) this.healed(key, damage, 'and has been overwritten')
   }
 
   private async mendNow(key: Uint8Array, name: string): Promise<'mended' | 'lost'> {
@@ -88,7 +88,7 @@ export class Mender {
     const value = valueIn(outcome)
     if (value !== undefined) {
       await this.parts.versions.replace(key, value)
-      this.healed(key, damage, 'and was repaired from the other replicas')
+      this.healed(key, damage, 'and has been restored from the other replicas')
       return 'mended'
     }
     if (outcome.kind === 'failed' && outcome.trouble === 'lost') {
@@ -99,8 +99,11 @@ export class Mender {
       }
       return 'lost'
     }
-    if (isNews) this.say(key, 'and waits for other replicas that are down')
-    throw new DamagedRow(key, `The row ${nameOf(key)} is damaged, and other replicas are down.`)
+    if (isNews) this.say(key, 'and cannot be restored until more replicas are up')
+    throw new DamagedRow(
+      key,
+      `Row ${nameOf(key)} is corrupt, and too few replicas are up to restore it.`,
+    )
   }
 
   /** Counts a row once, though a client may have written it while it was being mended. */
@@ -115,12 +118,12 @@ export class Mender {
 
   private say(key: Uint8Array, how: string): void {
     const { damaged, mended, lost } = this.counts
-    if (damaged <= TOLD_MAX) this.parts.warn(`The row ${nameOf(key)} was damaged on disk ${how}.`)
+    if (damaged <= TOLD_MAX) this.parts.warn(`Row ${nameOf(key)} was corrupt on disk ${how}.`)
     this.tell(createFinding('rows.damaged', { corrupt: damaged, repaired: mended, lost }))
   }
 }
 
-const LOST = 'and no other replica can restore it: it is unreadable until it is written again'
+const LOST = 'and no other replica can restore it. It is unreadable until it is overwritten'
 
 /** The value to put in the place of a damaged row, null for none; undefined where that is not known. */
 function valueIn(outcome: Outcome): Uint8Array | null | undefined {
@@ -133,5 +136,5 @@ function valueIn(outcome: Outcome): Uint8Array | null | undefined {
 function nameOf(key: Uint8Array): string {
   const own = clientKeyIn(key)
   const name = JSON.stringify(readUtf8(own) ?? bytesToHex(own))
-  return `${name} of ${JSON.stringify(keyspaceIn(key) ?? '')}`
+  return `${name} in keyspace ${JSON.stringify(keyspaceIn(key) ?? '')}`
 }

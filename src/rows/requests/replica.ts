@@ -145,7 +145,7 @@ export class Replica<Caller> {
 
   found(ticket: Ticket, value: Found): readonly ReplicaEffect<Caller>[] {
     if (value === undefined) return this.done(ticket, refused(STORE_FAILED))
-    if (value === 'full') return this.done(ticket, refused('its disk is full'))
+    if (value === 'full') return this.done(ticket, refused('disk is full'))
     if (value === 'damaged') return this.done(ticket, refused(DAMAGED))
     const guarded = value === null ? undefined : this.guarded(ticket, value)
     // A host of the library keeps the token of a holder's write as a bid.
@@ -162,7 +162,11 @@ export class Replica<Caller> {
     this.held = []
     for (const waiting of held) {
       if (waiting.until > now) this.take(waiting)
-      else this.answer(waiting, refused(this.ring.trusted ? 'it lags behind' : DISTRUST))
+      else
+        this.answer(
+          waiting,
+          refused(this.ring.trusted ? 'timed out waiting for a newer ring epoch' : DISTRUST),
+        )
     }
     return this.drain()
   }
@@ -174,7 +178,8 @@ export class Replica<Caller> {
     if (ruling.kind === 'behind') this.catchUp(request)
     if (ruling.kind === 'behind' || (!trusted && isStored)) return this.hold(waiting)
     if (ruling.kind !== 'serve') return this.answer(waiting, answerOf(ruling))
-    if (this.busy.size >= BUSY_MAX) return this.answer(waiting, refused('it is busy'))
+    if (this.busy.size >= BUSY_MAX)
+      return this.answer(waiting, refused('too many requests in flight'))
     const ticket = ++this.tickets
     this.busy.set(ticket, { caller, request, until, under: this.newest })
     this.effects.push(taskOf(request.ask, ticket, caller))
@@ -226,7 +231,7 @@ export class Replica<Caller> {
 
   private hold(waiting: Waiting<Caller>): void {
     if (this.held.length < HELD_MAX) this.held.push(waiting)
-    else this.answer(waiting, refused('it lags behind and too many wait'))
+    else this.answer(waiting, refused('too many requests are waiting for it to catch up'))
   }
 
   private catchUp({ epoch, by }: Request): void {
@@ -264,9 +269,8 @@ function originOf({ repairs, follows }: Extract<Ask, { kind: 'write' }>): Origin
 }
 
 /** An engine that is away or has too few descriptors fails too, with a disk that is well. */
-const STORE_FAILED = 'its store failed'
-const DISTRUST =
-  'no majority of the voters has told it that its disk is its last, see `murmur doctor`'
+const STORE_FAILED = 'storage error'
+const DISTRUST = 'a majority of the ring voters has not yet confirmed that its disk is current'
 
 /** The guard that refuses a request; reads and repairs pass every guard. */
 function refusalOf(ask: Ask, held: Uint8Array): Guard | undefined {

@@ -89,9 +89,15 @@ export type Answer =
   | { readonly kind: 'gone' }
 
 /**
- * The reason of a refusal by which coordinators know that a copy is damaged, and read the others.
+ * The reason with which a replica rejects a corrupt row. Coordinators of all versions compare this
+ * exact text, so it is part of the wire format. `describeRejection` rewords it for users.
  */
 export const DAMAGED = 'its copy of this row is damaged'
+
+/** The reason for a replica's rejection, as users read it. */
+export function describeRejection(why: string): string {
+  return why === DAMAGED ? 'the row is corrupt on its disk' : why
+}
 
 /**
  * An answer with the latest stamp that the replica has seen, for the coordinator's clock to follow.

@@ -81,7 +81,7 @@ const NO_LATER_STAMP: Outcome = {
   trouble: 'refused',
   epoch: 0,
   short: [],
-  said: ['the row has the last stamp that there is'],
+  said: ['the row already has the highest possible timestamp'],
 }
 
 /** The client has to look at the row before it writes again. */

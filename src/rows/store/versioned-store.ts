@@ -571,7 +571,7 @@ export class VersionedStore {
   }
 
   private boundsAt(key: Uint8Array): Bounds {
-    return known(this.bounds, 'bounds are read before rows are judged').at(key)
+    return known(this.bounds, 'the repair watermarks, which are loaded before any write').at(key)
   }
 
   /** The bounds, read from the store when they are not known. */

@@ -139,7 +139,9 @@ test('a fourth agent takes over its ranges with all their rows, and nobody keeps
   await until(() => allNormal(4), 'joined')
   // It was prepared, read and done, each time under the same id, which the copy is logged with.
   expect([moves.length, new Set(moves).size]).toEqual([3, 1])
-  expect(words).toContain(`All that the movement ${String(moves[0])} brings is here.`)
+  expect(words).toContain(
+    `Streaming for range movement ${String(moves[0])} is complete on this node.`,
+  )
   // Each says how much it holds, and everybody shows it.
   const shown = (): (number | null)[] =>
     agents.flatMap((agent) => agent.node.status(agent.now()).nodes.map(({ load }) => load))

@@ -589,12 +589,12 @@ describe('failures name who is missing', () => {
     silent.add('n2').add('n3')
     const wrote = await putRow(kv('n1'), asked(), 'apple', apple)
     expect(wrote).toMatchObject({ status: 503, body: { error: { code: 'kv.refused' } } })
-    expect(JSON.stringify(wrote.body)).toContain('n2: it cannot be reached')
+    expect(JSON.stringify(wrote.body)).toContain('n2: unreachable')
   })
 
   test.each([
-    ['full', 'n2: its disk is full'],
-    ['failed', 'n2: its store failed'],
+    ['full', 'n2: disk is full'],
+    ['failed', 'n2: storage error'],
   ] as const)('a read says what a store that is %s lacks', async (trouble, says) => {
     for (const name of ['n2', 'n3'])
       the(stores.get(name)).get = () =>

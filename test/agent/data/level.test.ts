@@ -91,7 +91,7 @@ describe('a log in LevelDB', () => {
       wal.append = (records) => append(records).finally(() => setImmediate())
       return wal
     })
-    const closed = walContract(slow).filter(({ name }) => name.startsWith('rejects as closed'))
+    const closed = walContract(slow).filter(({ name }) => name.startsWith('rejects calls after'))
     expect(closed).toHaveLength(1)
     for (const { run } of closed) await run()
   })
@@ -167,7 +167,7 @@ test('a log that lost a record, or had one changed, says which', async () => {
   ])
   await again.close()
   const short = await troubleOf(LevelWal.open(directory))
-  expect(short.message).toContain('it ends at record 10, and holds 9')
+  expect(short.message).toMatch(/\b10\b.* 9\b/)
 })
 
 async function positionsIn(wal: Wal): Promise<number[]> {

@@ -99,7 +99,7 @@ test('a node whose engine was emptied is named, and is replaced as the doctor sa
   await until(() => found() !== undefined)
   const data = join(base, 'c')
   expect(found()).toMatchObject({
-    what: expect.stringContaining('is empty now'),
+    what: expect.stringContaining('now is empty'),
     next: expect.stringMatching(/stop c.*mv .*c\.away.*--replace c/),
   })
   await c.stop('drain')

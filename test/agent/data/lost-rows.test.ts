@@ -53,7 +53,7 @@ test('an engine that is emptied under an agent gives and takes no rows until the
   const later = { key: Uint8Array.of(0x32), value: Uint8Array.of(2) }
   await storage.write([later])
   await engine.drop(ALL_KEYS)
-  const empty = { trouble: 'damaged', message: expect.stringContaining('is empty now') }
+  const empty = { trouble: 'damaged', message: expect.stringContaining('now is empty') }
   await expect(entriesOf(storage, ALL_ROWS)).rejects.toMatchObject(empty)
   await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(empty)
   await expect(storage.write([row])).rejects.toMatchObject(empty)

@@ -88,10 +88,10 @@ async function* yielding(batch: unknown): AsyncGenerator {
 }
 
 test.each<[string, object, string]>([
-  ['get', { get: () => Promise.resolve('text') }, '`get` gives a string, not bytes'],
-  ['scan', { scan: () => Promise.resolve([]) }, 'write `async *scan`'],
-  ['scan', { scan: () => yielding(entry) }, 'yields an object, not an array'],
-  ['scan', { scan: () => yielding([{ ...entry, key: 'a' }]) }, 'gives a string, not bytes'],
+  ['get', { get: () => Promise.resolve('text') }, '`get` returned a string'],
+  ['scan', { scan: () => Promise.resolve([]) }, '`async *scan`'],
+  ['scan', { scan: () => yielding(entry) }, '`scan` yielded an object'],
+  ['scan', { scan: () => yielding([{ ...entry, key: 'a' }]) }, '`scan` returned a string'],
 ])('what its `%s` answers is refused where it is something else', async (call, own, why) => {
   const storage = over(Object.assign(new MemoryStorage(), own))
   const asked =
@@ -153,11 +153,13 @@ test('whatever it throws is told with its name, and that it works again', async 
   trouble = undefined
   await storage.write([entry])
   expect(heard).toEqual([
-    'The engine ./own.mjs failed (out of luck).',
-    'There is no room left for the engine ./own.mjs (quota).',
+    expect.stringMatching(/\.\/own\.mjs.*\(out of luck\)/),
+    expect.stringMatching(/\.\/own\.mjs.*\(quota\)/),
     undefined,
   ])
-  await expect(over(new MemoryStorage(), 2 ** 60).write([entry])).rejects.toThrow(/are kept/)
+  await expect(over(new MemoryStorage(), 2 ** 60).write([entry])).rejects.toMatchObject({
+    trouble: 'full',
+  })
 })
 
 test('while it does not answer nothing more is asked of it, and no write comes late', async () => {
@@ -196,7 +198,9 @@ describe('a data directory', () => {
     const engine = new Lasting()
     for (let start = 0; start < 2; start++)
       await (await openStorage(options(), named(engine))).close()
-    await expect(openStorage(options(), named(new Lasting()))).rejects.toThrow(/is empty now/)
+    await expect(openStorage(options(), named(new Lasting()))).rejects.toMatchObject({
+      code: 'rows.missing',
+    })
     await expect(openStorage(options())).rejects.toThrow(/are kept by the engine .\/own.mjs/)
     const other = { ...options(), directory: join(directory, 'other') }
     await expect(openStorage(other, named(engine))).rejects.toThrow(/something else/)
@@ -368,7 +372,7 @@ test('a scan that broke off while the engine was silent is ended once it answers
   expect(cursors).toBe(0)
 })
 
-test('a scan that yields empty arrays for ever fails where the engine is tried', async () => {
+test('a scan that empty arrays fails where the engine is tried', async () => {
   const engine = new (class extends MemoryStorage {
     override async *scan(): AsyncIterable<readonly Entry[]> {
       for (let i = 0; i < 2000; i++) yield await Promise.resolve([])
@@ -376,5 +380,5 @@ test('a scan that yields empty arrays for ever fails where the engine is tried',
   })()
   const care = { name: './own.mjs', room: new DiskReserve(directory, 0) }
   const digest = new EngineStorage(engine, care).digest(ALL_KEYS)
-  await expect(digest).rejects.toThrow('yields empty arrays for ever')
+  await expect(digest).rejects.toThrow('empty arrays')
 })

@@ -81,8 +81,8 @@ describe('framed TCP', () => {
 })
 
 test.each([
-  [{ ...known, cluster: 'red' }, 'this is the cluster blue, and not red'],
-  [{ ...known, clusterId: 'b'.repeat(64) }, 'this is the ring aaaaaaaaaaaa of blue, and not bbbb'],
+  [{ ...known, cluster: 'red' }, /blue.*red/],
+  [{ ...known, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
 ])('another cluster is refused by name: %j', async (introduction, why) => {
   const ours = await end({ ...known, clusterId: 'a'.repeat(64) })
   const theirs = await end(introduction)
@@ -252,7 +252,7 @@ test('where all connections are of peers, one more is told so at once', async ()
     return rpc.ask(server.address, 'any', new Uint8Array(), { timeout: 5000 })
   }
   for (let peers = 0; peers < 2; peers++) await ask()
-  const why = 'this node has 2 connections of others, and takes no more'
+  const why = expect.stringContaining('limit of 2 ')
   await expect(ask()).rejects.toMatchObject({ trouble: 'refused', message: why })
 })
 

@@ -143,6 +143,6 @@ test('rows that waited for their pace while the movement was cancelled are not s
   }
   const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
   const copied = copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
-  await expect(copied).rejects.toThrow('the movement is over')
+  await expect(copied).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
 })

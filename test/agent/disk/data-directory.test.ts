@@ -99,7 +99,7 @@ test('the directory of another cluster is refused, both named', async () => {
   await live(1)
   const error = await failure('green', true)
   expect(error.code).toBe('data.foreign')
-  expect(error.message).toMatch(/belongs to the cluster blue, not to green/)
+  expect(error.message).toMatch(/blue.*green/)
 })
 
 test('a directory in use is refused, and the process that holds it is named', async () => {
@@ -155,7 +155,7 @@ test('a ring that uses more than this program understands is refused', async () 
   await store.close()
   const { code, message, next } = await failure()
   expect(code).toBe('data.newer')
-  expect(message).toContain(`(its ring uses features up to ${FEATURES + 1})`)
+  expect(message).toContain(`feature level ${FEATURES + 1}`)
   expect(next).toBe('Run that version or a later one.')
 })
 
@@ -245,7 +245,10 @@ test('an older copy put back in place of the database is noticed', async () => {
   await rm(join(directory, 'state'), { recursive: true })
   await cp(backup, join(directory, 'state'), { recursive: true })
   const error = await failure()
-  expect(error.message).toMatch(/has forgotten generation 2/)
+  expect(error).toMatchObject({
+    code: 'data.damaged',
+    message: expect.stringContaining('generation 2'),
+  })
 })
 
 test('the checksum of LevelDB is that of the published vector', () => {

@@ -164,16 +164,14 @@ test('rows can be read while the disk is too full for a store to be opened', asy
 
 test('a state that da68b56 wrote on behind half a record opens with all that it held', async () => {
   await writeTornState(directory)
-  const said: string[] = []
+  const said: unknown[] = []
   const opened = await openDataDirectory(directory, tornState.cluster, (text) => said.push(text))
   await opened.database.close()
   expect(opened.restored?.hostId).toBe(tornState.hostId)
   expect(opened.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
   // Of four wishes the disk refused two; the first came before, the last when there was room again.
   expect(opened.restoredRing.intents).toHaveLength(4)
-  expect(said).toEqual([
-    expect.stringMatching(/ended with half a record.*everything that was acknowl/),
-  ])
+  expect(said).toEqual([expect.stringContaining('state/000003.log')])
   const again = await openDataDirectory(directory, tornState.cluster, (text) => said.push(text))
   await again.database.close()
   expect(said).toHaveLength(1)

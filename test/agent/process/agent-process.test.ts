@@ -136,7 +136,7 @@ test.each(['text', 'json'])(
     expect(await code).toBe(1)
     expect(host.out).toBe('')
     expect(host.err.trim().split('\n')).toHaveLength(1)
-    expect(host.err).toMatch(/The data directory .* cannot be used .*\. Make it a directory /)
+    expect(host.err).toMatch(/The data directory .* cannot be used .*\(data\.unwritable\)/)
   },
 )
 
