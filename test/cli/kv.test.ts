@@ -109,9 +109,9 @@ test('rows of an import that no replica has taken are written as if for the firs
 })
 
 test.each([
-  ['kv.guarded', 'It is so. Locks guard 1 of them, which stay as they are.'],
+  ['kv.guarded', 'It is so. Locks guard 1 of them, so those were not changed.'],
   ['kv.too-long', 'It is so. Write less.'],
-  ['kv.unavailable', 'It is so. Import it again.'],
+  ['kv.unavailable', 'It is so. Run the import again.'],
 ])('an import that failed by %s is to be repeated only where that helps', async (code, says) => {
   const file = join(folder, 'refused.csv')
   writeFileSync(file, 'a,1\n')
@@ -126,7 +126,7 @@ test.each([
       expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
     },
   )
-  expect(world.err.text).toBe(`murmur: 1 row failed, the first because: ${says}\n`)
+  expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${says}\n`)
 })
 
 test('an import that has failed writes no further rows', async () => {
@@ -266,7 +266,7 @@ test('what a file leaves open is said before anything is written, and stops noth
     write(text)
   }
   expect(await withRows(held, world, ['import', 'shop', 'open.csv'])).toBe(0)
-  expect(world.err.text).toMatch(/open\.csv: its first row, "name", "price", .*--header/)
+  expect(world.err.text).toMatch(/open\.csv: .*"name", "price".*--header/)
   expect(heldThen).toBe(0)
   expect([...held]).toEqual([
     ['name', 'price'],
@@ -316,7 +316,7 @@ test('rows that release 0.1.0 imported as it read the file are there, and named'
   const again = new FakeWorld()
   again.cwd = folder
   expect(await withRows(held, again, ['verify', 'shop', 'old.csv'])).toBe(0)
-  expect(again.out.text).toMatch(/^4 of 4 rows are there.*\n.*quotes.*: apple, pear\n$/)
+  expect(again.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
 })
 
 test('keys of a file are shown as text, and JSON has them as they are', async () => {

@@ -75,7 +75,7 @@ test('an engine that prints lines of its own is judged by its rows', () => {
     join(cluster.folder, 'talking.mjs'),
     FORGETFUL.replace('async (changes) =>', `$& ${talk}`),
   )
-  expect(bash('murmur contract ./talking.mjs').out).toMatch(/is killed: .*found no rows at all/)
+  expect(bash('murmur contract ./talking.mjs').out).toMatch(/is killed: .*found no rows/)
 })
 
 test('Ctrl-C leaves nothing in an engine that is tried', async () => {
@@ -88,7 +88,7 @@ test('Ctrl-C leaves nothing in an engine that is tried', async () => {
   const child = cluster.start('contract', './kept.mjs')
   child.stdout?.once('data', () => child.kill('SIGINT'))
   const { code, err } = await coming(ending(child), 'the end of the command')
-  expect([code, err]).toEqual([1, 'murmur: Broken off: not every rule was tried.\nleft: 0\n'])
+  expect([code, err]).toEqual([1, 'murmur: Interrupted before all checks had run.\nleft: 0\n'])
 })
 
 test('a working directory that was deleted is named, where it is needed', () => {

@@ -211,10 +211,10 @@ describe('the export of a database is read as it was written', () => {
 describe('a file that is no table is named before its lines become keys', () => {
   test.each([
     ['.env', 'DB_HOST=localhost\nDB_PORT=5432\n', "--delimiter '='"],
-    ['.env', '# where it runs\nDB_HOST=localhost\n', 'looks like settings'],
-    ['shop.yaml', 'shop:\n  name: "corner"\n  open: true\n', 'looks like settings'],
-    ['psql.txt', ' id | name\n----+------\n  1 | apple\n(1 row)\n', 'draws it for people'],
-    ['mysql.txt', '+----+\n| id |\n+----+\n|  1 |\n+----+\n', 'draws it for people'],
+    ['.env', '# where it runs\nDB_HOST=localhost\n', 'configuration or JSON'],
+    ['shop.yaml', 'shop:\n  name: "corner"\n  open: true\n', 'configuration or JSON'],
+    ['psql.txt', ' id | name\n----+------\n  1 | apple\n(1 row)\n', 'psql --csv'],
+    ['mysql.txt', '+----+\n| id |\n+----+\n|  1 |\n+----+\n', 'psql --csv'],
     ['psql.out', '1|apple\n2|pear\n', "--delimiter '|'"],
     ['pipes.csv', '1|apple\n2|pear\n', "--delimiter '|'"],
   ])('%s: %j', async (name, content, says) => {
@@ -254,7 +254,7 @@ describe('what the file does not tell is said, with the flag that decides it', (
     [
       'a title',
       'Prices of March\nname,price\napple,1\n',
-      '--columns with the names',
+      '--columns with two column names',
       { columns: 'name,price' },
     ],
     ['two delimiters', 'a;x,1\nc;y,2\n', "--delimiter ';'", { delimiter: ',' }],
@@ -316,7 +316,7 @@ describe('what the file does not tell is said, with the flag that decides it', (
   test('rows that have no key', async () => {
     const { rows, notices } = await read('open.csv', 'apple,1\n,2\n\n,\npear,3\n')
     expect(rows.map(([key]) => key)).toEqual(['apple', 'pear'])
-    expect(notices).toEqual(['it has rows whose key is empty: they are passed over.'])
+    expect(notices).toEqual([expect.stringContaining('empty key')])
   })
 
   test('also where it shows far behind the beginning', async () => {
@@ -339,8 +339,8 @@ describe('what cannot be read is refused before any row is given', () => {
   const latin = Buffer.from(`${'apple,1\n'.repeat(50_000)}grün,2\n`, 'latin1')
 
   test.each<[string, string, string | Uint8Array, RegExp, FileOptions?]>([
-    ['packed', 'a.csv.gz', gzipSync('a,1\n'), /is no text: unpack it if it is packed/],
-    ['no UTF-8', 'a.csv', latin, /line 50001 shows.*--encoding windows-1252/],
+    ['packed', 'a.csv.gz', gzipSync('a,1\n'), /not a text file/],
+    ['no UTF-8', 'a.csv', latin, /line 50001\b.*--encoding windows-1252/],
     ['a workbook', 'a.xlsx', Buffer.from('PK\x03\x04\xff\xfe', 'latin1'), /workbook.*CSV UTF-8/],
     [
       'no such column',
@@ -350,14 +350,14 @@ describe('what cannot be read is refused before any row is given', () => {
       { columns: 'name,prize' },
     ],
     ['no such encoding', 'a.csv', 'a,1\n', /--encoding latin-one/, { encoding: 'latin-one' }],
-    ['no delimiter', 'a.csv', 'a,1\n', /one character, tab or none/, { delimiter: '::' }],
+    ['no delimiter', 'a.csv', 'a,1\n', /--delimiter "::" .*tab or none/, { delimiter: '::' }],
   ])('%s', async (_, name, content, says, options = {}) => {
     await expect(read(name, content, options)).rejects.toThrow(says)
   })
 
   test('a folder, and a file that is not there', async () => {
     const world = new FakeWorld()
-    await expect(openRows(folder, {}, world)).rejects.toThrow(/is a folder/)
-    await expect(openRows('none.csv', {}, world)).rejects.toThrow(/There is no file/)
+    await expect(openRows(folder, {}, world)).rejects.toThrow(/is a directory/)
+    await expect(openRows('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)
   })
 })

@@ -34,8 +34,8 @@ test('of two that save under one name at once, one does, and the other says why 
   await withServer(agent, async (api) => {
     const said = await Promise.all([save(api, 'a.snapshot'), save(api, 'a.snapshot')])
     expect([...said].sort(([one], [other]) => one - other)).toEqual([
-      [0, expect.stringMatching(/^1 rows saved in a\.snapshot /)],
-      [2, 'murmur: a.snapshot is there already: name another file.\n'],
+      [0, expect.stringMatching(/^1 rows saved to a\.snapshot /)],
+      [2, 'murmur: a.snapshot already exists. Choose another file name.\n'],
     ])
   })
   expect(readdirSync(folder)).toEqual(['a.snapshot'])
@@ -53,7 +53,7 @@ test('a cluster whose name has a slash is saved in this folder too', async () =>
   }
   await withServer(agent, async (api) => {
     const name = 'prod-eu-20260301-120000.snapshot'
-    expect(await save(api)).toEqual([0, expect.stringContaining(`saved in ${name} `)])
+    expect(await save(api)).toEqual([0, expect.stringContaining(`saved to ${name} `)])
     expect(readdirSync(folder)).toEqual([name])
   })
 })

@@ -117,7 +117,7 @@ test('every row of a destroyed cluster is in one of another size', async () => {
     })
   await handle.close()
   expect(await command('snapshot', 'save', 'all.snapshot')).toMatch(
-    /^302 rows saved in all\.snapshot \(.* KiB\)\.\n$/,
+    /^302 rows saved to all\.snapshot \(.* KiB\)\.\n$/,
   )
   sync.mockRestore()
   syncHandle.mockRestore()
@@ -195,7 +195,7 @@ test.each([
   writeFileSync(join(folder, 'cut.snapshot'), cut(bytes))
   const { code, world } = await called('snapshot', 'restore', 'cut.snapshot', '--api', api())
   expect([code, world.out.text]).toEqual([1, '2 rows written.\n'])
-  expect(world.err.text).toContain('is cut off after 2 rows')
+  expect(world.err.text).toContain('truncated after 2 rows')
   expect(await command('kv', 'get', 'shop', 'cut2')).toBe(`${name}\n`)
   for (const key of ['cut1', 'cut2']) await command('kv', 'delete', 'shop', key)
 })
@@ -231,7 +231,7 @@ test('rows that neither a path nor a batch of text can carry are restored', asyn
 })
 
 test.each([
-  ['snapshot restore .', '. is a folder: name a file.'],
+  ['snapshot restore .', '. is a directory'],
   ['config get app.x', '`murmur config set app.x VALUE --api 127.0.0.1:'],
   ['repair now none', '`murmur keyspace list --api 127.0.0.1:'],
   ['keyspace create x --replication dc1=1,prototype=1 --dry-run', 'prototype'],
@@ -250,12 +250,12 @@ test('a snapshot says what is in it, and one that is cut off that it is not whol
   expect(lines.at(-1)).toBe('{"rows":302}')
   truncateSync(file, 3000)
   const cut = await called('snapshot', 'list', 'all.snapshot')
-  expect([cut.code, cut.world.err.text]).toEqual([1, expect.stringContaining('is cut off')])
+  expect([cut.code, cut.world.err.text]).toEqual([1, expect.stringContaining('truncated')])
 })
 
 test.each([
-  ['{"snapshot":2}', 'newer release: restore it with that one'],
-  ['{"rows":1}', 'is no snapshot: `murmur snapshot save --api '],
+  ['{"snapshot":2}', 'newer version'],
+  ['{"rows":1}', '`murmur snapshot save --api '],
 ])('%s is refused with the next step', async (line, why) => {
   writeFileSync(join(folder, 'other.snapshot'), gzipSync(`${line}\n`))
   const { code, world } = await called('snapshot', 'restore', 'other.snapshot', '--api', api())

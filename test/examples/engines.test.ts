@@ -62,7 +62,7 @@ async function murmur(...args: readonly string[]): Promise<string> {
 function broken(storage: string): string[] {
   const command = ['dist/murmur.js', 'contract', storage]
   const { stdout, stderr, status } = spawnSync(process.execPath, command, { encoding: 'utf8' })
-  const others = stdout.split('\n').filter((line) => !/^(holds|Not tried)|^$/.test(line))
+  const others = stdout.split('\n').filter((line) => !/^(PASS|Not tested)|^$/.test(line))
   expect([stderr, status]).toEqual(others.length === 0 ? ['', 0] : [expect.any(String), 1])
   return others
 }
@@ -116,9 +116,7 @@ export default (directory) => {
 test('an engine that writes one change after the other is told from one that writes all or none', () => {
   const torn = join(folder, 'torn.mjs')
   writeFileSync(torn, TORN)
-  expect(broken(torn)).toEqual([
-    expect.stringMatching(/whole or not at all.*expected one whole batch/),
-  ])
+  expect(broken(torn)).toEqual([expect.stringMatching(/atomic.*one complete batch/)])
 })
 
 async function start(name: string, storage: string, more: object = {}): Promise<Agent> {

@@ -121,9 +121,11 @@ test('an engine that stores nothing keeps nothing over a reopening, and has lost
   }
   const reopen = (): Promise<Engine> => Promise.resolve(engine)
   const cases = engineContract(() => Promise.resolve({ subject: engine, reopen, end: nothing }))
-  const reopening = cases.find(({ name }) => name === 'keeps everything over a reopening')
-  await expect(reopening?.run()).rejects.toThrow('expected the rows that were written, found none')
-  await expect(checkBatches(engine, 3)).rejects.toThrow('batch 3 or a later one, found no rows')
+  const reopening = cases.find(({ name }) => name === 'keeps all data when it is reopened')
+  await expect(reopening?.run()).rejects.toThrow(
+    'expected the rows that were written, but found none',
+  )
+  await expect(checkBatches(engine, 3)).rejects.toThrow('batch 3 or a later one, but found no rows')
 })
 
 describe('of an engine', () => {
@@ -190,8 +192,8 @@ describe('of an engine', () => {
 
   test('whose scans never end, that is what is wrong', async () => {
     const [repeating, idle] = [endless((last) => last.slice(-1)), endless(() => [])]
-    await expect(tried(repeating, 'takes the last')).rejects.toThrow('each key once')
-    await expect(tried(idle, 'takes the last')).rejects.toThrow('a scan to end')
+    await expect(tried(repeating, 'applies the last')).rejects.toThrow('each key once')
+    await expect(tried(idle, 'applies the last')).rejects.toThrow('a scan to end')
   })
 
   test('whose scans cut long values, that is what is wrong', async () => {
@@ -201,7 +203,7 @@ describe('of an engine', () => {
           yield batch.map(({ key, value }) => ({ key, value: value.subarray(0, 65_535) }))
       }
     })()
-    await expect(tried(engine, 'takes an empty value')).rejects.toThrow('from a scan')
+    await expect(tried(engine, 'accepts an empty value')).rejects.toThrow('by a scan')
   })
 
   test('that is a store, and whose scans never end, its batches are not followed for ever', async () => {
@@ -229,8 +231,8 @@ describe('of an engine', () => {
     })()
     const trial = { subject, reopen: () => Promise.resolve(disk), end: () => disk.close() }
     const cases = engineContract(() => Promise.resolve(trial))
-    const reopening = cases.find(({ name }) => name.endsWith('a reopening'))
-    await expect(reopening?.run()).rejects.toThrow('what is there after a reopening')
+    const reopening = cases.find(({ name }) => name.endsWith('is reopened'))
+    await expect(reopening?.run()).rejects.toThrow('the rows after reopening')
   })
 
   test('whose first batch is empty nothing is wrong', async () => {
@@ -240,7 +242,7 @@ describe('of an engine', () => {
         yield* super.scan(span)
       }
     })()
-    await expect(tried(engine, 'lets a scan be left')).resolves.toBeUndefined()
+    await expect(tried(engine, 'allows a scan to be abandoned')).resolves.toBeUndefined()
   })
 
   test('that gives all values in one buffer, that is what is wrong', async () => {
@@ -252,20 +254,20 @@ describe('of an engine', () => {
         return value && buffer.subarray(0, value.length)
       }
     })()
-    await expect(tried(engine, 'answers gets')).rejects.toThrow('each get')
+    await expect(tried(engine, 'serves gets')).rejects.toThrow('each get')
   })
 
   test('that takes only a thousand changes at once, that is what is wrong', async () => {
-    expect(await failed(() => new ShortWrites())).toEqual(['takes 10,000 changes in one write'])
+    expect(await failed(() => new ShortWrites())).toEqual(['accepts 10,000 changes in one write'])
   })
 
   test('that reads only the first page of a span, that is what is wrong', async () => {
-    const name = 'scans and drops spans of thousands of rows'
+    const name = 'scans and drops key ranges of thousands of rows'
     expect(await failed(() => new FirstPage())).toEqual([name])
   })
 
   test('that cuts long keys, that is what is wrong, however short the keys that it is to take', async () => {
-    const name = 'rejects a longer key and all that is written with it, or keeps it whole'
+    const name = 'either stores a longer key intact or rejects its whole batch'
     for (const keyBytes of sample([100, 700], [700]))
       expect(await failed(() => new CutKeys(), keyBytes)).toEqual([name])
   })
@@ -273,7 +275,7 @@ describe('of an engine', () => {
   test('whose keys have up to 255 bytes nothing is wrong, if it is to take no longer ones', async () => {
     for (const keyBytes of sample([254, 255], [255]))
       expect(await failed(() => new ShortKeys(), keyBytes)).toEqual([])
-    expect(await failed(() => new ShortKeys(), 256)).toContain('takes a key of 256 bytes')
+    expect(await failed(() => new ShortKeys(), 256)).toContain('accepts a key of 256 bytes')
   })
 })
 
@@ -299,8 +301,8 @@ test('the contract fails a log that reads on into what is appended meanwhile, an
     },
   }
   const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
-  const reading = cases.find(({ name }) => name.startsWith('reads up to'))
-  await expect(reading?.run()).rejects.toThrow('what is read while more is appended')
+  const reading = cases.find(({ name }) => name.startsWith('reads only'))
+  await expect(reading?.run()).rejects.toThrow('the records read during an append')
 })
 
 test('the contract fails a transport that never tells the maker of pieces that the asker has left', async () => {
@@ -315,8 +317,8 @@ test('the contract fails a transport that never tells the maker of pieces that t
   }
   const subject = { asker: rpc, answerer: rpc, there: '', nowhere: '', cut: () => undefined }
   const cases = rpcContract(() => Promise.resolve({ subject, end: nothing }))
-  const leaving = cases.find(({ name }) => name.startsWith('tells the maker'))
-  await expect(leaving?.run()).rejects.toThrow('to be told')
+  const leaving = cases.find(({ name }) => name.startsWith('notifies the producer'))
+  await expect(leaving?.run()).rejects.toThrow('to be notified')
 })
 
 test('the contract fails a log that gives a record again and again, and does not follow it', async () => {
@@ -329,6 +331,6 @@ test('the contract fails a log that gives a record again and again, and does not
     },
   }
   const cases = walContract(() => Promise.resolve({ subject, end: nothing }))
-  const reading = cases.find(({ name }) => name.startsWith('takes an empty record'))
+  const reading = cases.find(({ name }) => name.startsWith('accepts an empty record'))
   await expect(reading?.run()).rejects.toThrow('each record once')
 })

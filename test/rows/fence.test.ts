@@ -115,7 +115,7 @@ describe('what is refused', () => {
   test('a node that the record has banned coordinates nothing', () => {
     expect(ask(newest, 'n1', records, 'n3')).toEqual({
       kind: 'refuse',
-      why: 'its node was replaced',
+      why: expect.stringContaining('replaced'),
     })
   })
 

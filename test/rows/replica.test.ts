@@ -56,7 +56,7 @@ test('nor is one whose coordinator was banned on its way to the disk', () => {
   const { standing, replica } = begin([old, prepared])
   replica.asked('c', { ...write(prepared.epoch), by: idOf('n4') }, 0)
   standing.history = [old, prepared, undone]
-  const refused = { kind: 'refused', why: 'its node was cancelled' }
+  const refused = { kind: 'refused', why: expect.stringContaining('cancelled') }
   expect(answers(replica.written(1, { kind: 'written' }))).toEqual([['c', refused]])
 })
 
@@ -104,6 +104,6 @@ test('a read gives what is stored, also that there is nothing, and a failing dis
     ['c', { kind: 'refused', why: 'storage error' }],
   ])
   expect(answers(replica.found(4, 'full'))).toEqual([
-    ['d', { kind: 'refused', why: 'its disk is full' }],
+    ['d', { kind: 'refused', why: 'disk is full' }],
   ])
 })

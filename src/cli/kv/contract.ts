@@ -9,6 +9,7 @@ import { engineFrom } from '../../agent/data/engine-from.js'
 import { openedEngine, type NamedEngine } from '../../agent/data/open-storage.js'
 import { WatchedEngine } from '../../agent/data/watched-engine.js'
 import { DiskReserve } from '../../agent/disk/free-room.js'
+import { msg } from '../../base/message.js'
 import { errorText } from '../../base/thrown.js'
 import { OperatorError } from '../../agent/failure.js'
 import { expectThat, type Case, type Make } from '../../rows/contract/case.js'
@@ -44,7 +45,7 @@ const KILLS = [3, 5, 8, 13]
 const WRITTEN = 'written: batch '
 
 const UNTRIED =
-  'Not tried: whether rows outlast a power cut. Many engines sync only if they are told to.\n'
+  'Not tested: whether rows survive a power loss. Many engines sync only when configured to.\n'
 
 /** Prints a verdict for each rule. @throws {CommandFailure} where one does not hold, or none can be tried */
 export async function tryEngine(
@@ -54,7 +55,7 @@ export async function tryEngine(
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-contract-')).catch((error: unknown) => {
     throw wrongUse(
-      `No folder can be made for the trial (${errorText(error)}): name another place in TMPDIR.`,
+      `Cannot create a temporary directory (${errorText(error)}). Set TMPDIR to a writable directory.`,
     )
   })
   const stop = new AbortController()
@@ -73,17 +74,18 @@ export async function tryEngine(
         (error: unknown) => ({ rule, problem: errorText(error) }),
       )
       // Only now: each rule empties the engine at its end.
-      if (stop.signal.aborted) throw new CommandFailure('Broken off: not every rule was tried.')
+      if (stop.signal.aborted) throw new CommandFailure('Interrupted before all checks had run.')
       verdicts.push(verdict)
       if (!json) context.out.write(`${sentence(verdict)}\n`)
     }
     context.out.write(json ? `${JSON.stringify(verdicts)}\n` : UNTRIED)
     const failed = verdicts.filter(({ problem }) => problem !== null).length
     if (failed > 0)
-      throw new CommandFailure(`${failed} of ${verdicts.length} rules do not hold.`, FAILED)
+      throw new CommandFailure(`${failed} of ${verdicts.length} checks failed.`, FAILED)
   } catch (error) {
-    const isKnown = error instanceof OperatorError || error instanceof StorageError
-    throw isKnown ? wrongUse(`${error.message} ${error.next}`) : error
+    if (error instanceof OperatorError)
+      throw wrongUse(msg`${error.unrendered.message} ${error.unrendered.next}`)
+    throw error instanceof StorageError ? wrongUse(`${error.message} ${error.next}`) : error
   } finally {
     forget()
     await rm(directory, { recursive: true, force: true })
@@ -96,7 +98,7 @@ export async function tryEngine(
  */
 function killed(engine: NamedEngine, directory: string): Case {
   return {
-    name: 'has each write whole or not at all, and all that it acknowledged, if its process is killed',
+    name: 'keeps writes atomic, and loses no acknowledged write, when its process is killed',
     run: async () => {
       const place = join(directory, 'killed')
       for (const batches of KILLS) {
@@ -106,7 +108,7 @@ function killed(engine: NamedEngine, directory: string): Case {
         const acknowledged = await killAfter(batches, engine.name, place)
         const found = await openedAt(engine, place)
         try {
-          expectThat(acknowledged >= batches, `${batches} writes in a process of their own`)
+          expectThat(acknowledged >= batches, `${batches} writes to succeed in a child process`)
           await checkBatches(found, acknowledged)
         } finally {
           await found.drop(ALL_KEYS).catch(() => undefined)
@@ -156,7 +158,7 @@ export async function writeUntilKilled(
 }
 
 function sentence({ rule, problem }: Verdict): string {
-  return problem === null ? `holds  It ${rule}.` : `FAILS  It ${rule}: ${problem}.`
+  return problem === null ? `PASS  It ${rule}.` : `FAIL  It ${rule}: ${problem}.`
 }
 
 /** @throws {CommandFailure} where the engine holds rows: the rules delete them */
@@ -166,7 +168,7 @@ async function checkEmpty(engine: NamedEngine, directory: string): Promise<void>
     for await (const batch of opened.scan(ALL_KEYS))
       if (batch.length > 0)
         throw wrongUse(
-          `The engine ${engine.name} holds something, and the contract would delete it: give an empty one.`,
+          `The storage engine ${engine.name} is not empty, and the checks would delete its data. Use an empty one.`,
         )
   } finally {
     await opened.close()

@@ -55,11 +55,9 @@ export function formatOf(name: string, lines: readonly Line[], options: FileOpti
   const titles = rows.filter(({ number }) => number < first).length
   if (options.columns === undefined)
     return { delimiter, hasEscapes, above: first, titles, isHeaderKnown, columns: undefined }
-  if (delimiter === undefined)
-    throw wrongUse('--columns chooses from a table, and with --delimiter none there is none.')
+  if (delimiter === undefined) throw wrongUse('--columns cannot be combined with --delimiter none.')
   const asked = options.columns.split(',').map((each) => each.trim())
-  if (asked.length > 2)
-    throw wrongUse('--columns takes two: that of the key, and that of the value.')
+  if (asked.length > 2) throw wrongUse('--columns needs exactly two columns: KEY,VALUE.')
   const named = asked.filter((each) => !/^\d+$/.test(each))
   // The header need not be the first row: there may be a title above it.
   const header =
@@ -138,7 +136,7 @@ function asked(delimiter: string): string | undefined {
   const meant = WORDS.get(delimiter.toLowerCase()) ?? delimiter
   if (meant.length === 1 && !/["\r\n]/.test(meant)) return meant
   const given = JSON.stringify(delimiter)
-  throw wrongUse(`--delimiter ${given} is not valid: give one character, tab or none.`)
+  throw wrongUse(`--delimiter ${given} is invalid: use a single character, tab or none.`)
 }
 
 /** The delimiter that most lines have. Among equals it is the first, but never the decimal comma of `apple;0,80`. */
@@ -170,6 +168,6 @@ function columnOf(asked: string, names: readonly string[], width: number, file: 
   const at = names.indexOf(asked)
   if (at >= 0 && asked !== '') return at
   const near = nearest(asked, names)
-  const meant = near === undefined ? `it has ${names.join(', ')}` : `did you mean ${near}?`
+  const meant = near === undefined ? `its columns are ${names.join(', ')}` : `did you mean ${near}?`
   throw wrongUse(shown(`--columns: ${file} has no column ${JSON.stringify(asked)}: ${meant}`))
 }

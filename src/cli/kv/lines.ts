@@ -29,7 +29,8 @@ export async function* linesOf(
       rest = lines.pop() ?? ''
       yield lines.map(lineOf)
     }
-    if (rest.length > LINE_MAX) throw new CommandFailure(`${name} has a line too long for a row.`)
+    if (rest.length > LINE_MAX)
+      throw new CommandFailure(`${name} has a line that exceeds the maximum row size.`)
   }
   yield [lineOf(rest)]
 }

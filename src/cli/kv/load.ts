@@ -60,7 +60,7 @@ export async function importFile(
   const { rows, failed } = await run.all(found, 'put')
   const written = rows - failed.length
   run.print({ rows, written, failed: printed(failed) }, `${written} of ${rows} rows written.`)
-  if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Import it again.'))
+  if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Run the import again.'))
 }
 
 /** Reads every row of a file back. @throws {CommandFailure} when one is missing, differs or cannot be read */
@@ -88,11 +88,11 @@ export async function verifyFile(
   const lacking = missing.length + different.length
   const found = rows - lacking - failed.length
   const lines = [
-    `${found} of ${rows} rows are there, read at ${options.level}.`,
+    `${found} of ${rows} rows match, read at ${options.level}.`,
     ...listed('missing', missing),
     ...listed('different', different),
     ...listed(
-      'as release 0.1.0 read the file, quotes included (import it again to mend that)',
+      'imported by version 0.1.0 with their quotes (import the file again to fix them)',
       earlier,
     ),
   ]
@@ -100,7 +100,7 @@ export async function verifyFile(
   if (failed.length > 0) throw new CommandFailure(failureText(failed))
   if (lacking === 0) return
   tell(opened, context)
-  throw new CommandFailure(`${lacking} rows are not as ${file} has them.`)
+  throw new CommandFailure(`${lacking} rows are missing or differ from ${file}.`)
 }
 
 /** Says what had to be guessed about a file, on stderr. */
@@ -142,7 +142,7 @@ export class Loading {
     const portions = portionsOf(file.rows)
     const first = await portions.next()
     if (first.done === true)
-      throw wrongUse(`${file.name} holds no rows: give a list of words or a CSV.`)
+      throw wrongUse(`${file.name} contains no rows. Expected a CSV file or one key per line.`)
     await this.untilKeyspace(first.value)
     const progress = await progressFor(this.context, file.size !== undefined)
     // The signal ends this process as it would without a listener, but first the terminal gets its cursor back.
@@ -234,7 +234,7 @@ export class Loading {
             this.failed.delete(row.key)
             return judge(row, result)
           }
-          const { code, message: why = 'no answer', next } = result?.error ?? {}
+          const { code, message: why = 'no response', next } = result?.error ?? {}
           const isUndone = stamp === undefined && result !== undefined && !('stamp' in result.error)
           if (tries < TRIES && isPassing(code)) (isUndone ? undone : doubtful).push(row)
           else this.failed.set(row.key, { key: row.key, code, why, next: next ?? '' })
@@ -344,8 +344,8 @@ export function failureText(failed: readonly FailedRow[], again = ''): string {
   const guarded = failed.filter(isGuarded).length
   const lasting = failed.filter(({ code }) => !isPassing(code))
   const parts = [
-    `${rows} failed, the first because: ${failed[0]?.why ?? ''}`,
-    guarded > 0 ? `Locks guard ${guarded} of them, which stay as they are.` : '',
+    `${rows} failed. First error: ${failed[0]?.why ?? ''}`,
+    guarded > 0 ? `Locks guard ${guarded} of them, so those were not changed.` : '',
     lasting.length < failed.length ? again : (lasting.find((each) => !isGuarded(each))?.next ?? ''),
   ]
   return parts.filter((part) => part !== '').join(' ')

@@ -181,7 +181,7 @@ function decoderFor(encoding: string, fatal: boolean): TextDecoder {
     return new TextDecoder(encoding, { fatal })
   } catch {
     const known = 'utf-8, utf-16le, windows-1252, windows-1251, shift_jis or gbk'
-    throw wrongUse(`--encoding ${encoding} is not known here: give one such as ${known}.`)
+    throw wrongUse(`--encoding ${encoding} is not supported. Examples: ${known}.`)
   }
 }
 
@@ -229,12 +229,12 @@ function soundPart(piece: Uint8Array, encoding: string): string {
 
 function notText(name: string, head: Uint8Array, line: number, encoding: string): string {
   if (head[0] === 0x50 && head[1] === 0x4b)
-    return `${name} is a workbook or an archive, not text: save the table as "CSV UTF-8".`
+    return `${name} is a workbook or an archive, not a text file. Save the table as "CSV UTF-8".`
   // Only UTF-16, which is told by its mark or its zeros, has zeros in text.
   if (encoding === 'utf-8' && head.includes(0))
-    return `${name} is no text: unpack it if it is packed, and give a list of words or a CSV.`
-  const where = `${name} is no ${encoding.toUpperCase()}, as line ${line} shows`
-  if (encoding !== 'utf-8') return `${where}: name another --encoding.`
-  const likely = 'Most likely it is Windows-1252, as Excel saves "CSV (comma delimited)"'
+    return `${name} is not a text file. Decompress it if necessary. Expected a CSV file or one key per line.`
+  const where = `${name} is not valid ${encoding.toUpperCase()} (line ${line})`
+  if (encoding !== 'utf-8') return `${where}. Try another --encoding.`
+  const likely = 'It is probably Windows-1252, which Excel uses for "CSV (comma delimited)"'
   return `${where}. ${likely}: add --encoding windows-1252, or save it as "CSV UTF-8".`
 }

@@ -32,9 +32,9 @@ export async function getRow(
   const given = { keyspace, key, ...conditionsIn(options, context) }
   const answer = await ask(targetOf(options.api, context), 'GET /v1/kv/:keyspace/:key', given, HOW)
   if (!answer.found && !options.json)
-    throw new CommandFailure(`There is no row ${JSON.stringify(key)} in ${keyspace}.`)
+    throw new CommandFailure(`Row ${JSON.stringify(key)} not found in keyspace ${keyspace}.`)
   if (answer.encoding === 'base64' && !options.json)
-    context.err.write('The value is no text, and is printed as base64.\n')
+    context.err.write('The value is not valid UTF-8, so it is printed as base64.\n')
   print(answer, answer.value ?? '', options, context)
 }
 
@@ -63,7 +63,7 @@ export async function printReplicas(
 }
 
 function conditionsIn({ level, seen, fence }: KvOptions, { err }: CommandContext) {
-  if (fence === '') err.write('--fence is empty, and is left out: no token is shown.\n')
+  if (fence === '') err.write('--fence is empty, so the request is sent without a fencing token.\n')
   return { level, ...(seen && { seen }), ...(fence && { fence }) }
 }
 
@@ -72,5 +72,5 @@ function print(answer: unknown, text: string, { json }: KvOptions, { out }: Comm
 }
 
 function missedText(missed: readonly string[]): string {
-  return missed.length === 0 ? '' : ` (not on ${shown(missed.join(', '))})`
+  return missed.length === 0 ? '' : ` (missed by ${shown(missed.join(', '))})`
 }

@@ -76,7 +76,9 @@ async function* readable(
 function unreadable(path: string, thrown: unknown): CommandFailure {
   if (thrown instanceof CommandFailure) return thrown
   const [code] = errorCodes(thrown)
-  if (code === 'ENOENT') return wrongUse(`There is no file ${path}.`)
-  if (code === 'EISDIR') return wrongUse(`${path} is a folder: name a file.`)
-  return new CommandFailure(`${path} cannot be read (${code ?? 'unknown'}): check its rights.`)
+  if (code === 'ENOENT') return wrongUse(`File not found: ${path}.`)
+  if (code === 'EISDIR') return wrongUse(`${path} is a directory, not a file.`)
+  return new CommandFailure(
+    `Cannot read ${path} (${code ?? 'unknown error'}). Check its permissions.`,
+  )
 }

@@ -96,49 +96,49 @@ export class Survey {
       else if (!this.escapes.has('no') || this.escapes.has('yes')) notices.push(PLAIN_BACKSLASHES)
     if (this.widest > 2 && columns === undefined)
       notices.push(
-        `it has up to ${this.widest} columns: the first is taken as the key, and all that ` +
-          'follows as the value; --columns KEY,VALUE chooses two, such as --columns 1,3.',
+        `found up to ${this.widest} columns; using the first as the key and the rest of the line ` +
+          'as the value. Use --columns KEY,VALUE to choose two, for example --columns 1,3.',
       )
     if (!isHeaderKnown && this.rows > 1 && isLikeNames(this.first, this.second))
       notices.push(
-        `its first row, ${quoted(this.first)}, is taken as a row like the others; --header passes ` +
-          'over it, --no-header says that it is none.',
+        `treating the first row (${quoted(this.first)}) as data. Use --header to skip ` +
+          'it, or --no-header to silence this notice.',
       )
     if (this.alone !== undefined && this.widest > 1 && columns === undefined)
       notices.push(
-        `its line ${this.alone.number}, ${quoted([this.alone.text])}, has no second column, and is taken as a key ` +
-          'without a value; --columns with the names of two columns begins below their header.',
+        `line ${this.alone.number} (${quoted([this.alone.text])}) has only one column; treating it as a key ` +
+          'without a value. Use --columns with two column names to start below their header.',
       )
-    const passed = titles === 1 ? 'the row above it is' : `the ${titles} rows above it are`
+    const passed = titles === 1 ? 'the row above it' : `the ${titles} rows above it`
     if (titles > 0)
       notices.push(
-        `its line ${above} is taken as the header, and ${passed} passed over; ` +
-          '--columns with the name of a column begins below that name, such as --columns NAME,2.',
+        `treating line ${above} as the header and skipping ${passed}. ` +
+          'Use --columns with a column name to choose the header, for example --columns NAME,2.',
       )
-    if (this.lacksKey) notices.push('it has rows whose key is empty: they are passed over.')
+    if (this.lacksKey) notices.push('skipping rows with an empty key.')
     return notices
   }
 }
 
 const AS_DRAWN =
-  'it is a table as a database draws it for people, and each line is taken as a key: export it as CSV, for example by ' +
-  '`psql --csv` or COPY; --delimiter none says that its lines are keys.'
+  'this looks like a formatted query result; treating each line as a key. Export it as CSV, for example with ' +
+  '`psql --csv` or COPY, or use --delimiter none to silence this notice.'
 const AS_SETTINGS =
-  'it looks like settings or JSON, and each line is taken as a key: write a table instead, KEY,VALUE on each line of a .csv; ' +
-  '--delimiter none says that its lines are keys.'
+  'this looks like a configuration or JSON file; treating each line as a key. Convert it to a .csv file with KEY,VALUE lines, ' +
+  'or use --delimiter none to silence this notice.'
 const ESCAPING =
-  'its backslashes escape, as in the export of a database: \\\\ is taken as one, \\n as a line end, \\N as an empty ' +
-  'value; --no-escapes takes them as they are.'
+  'treating backslashes as escapes, as in a database export: \\\\ is a backslash, \\n a newline and \\N an empty ' +
+  'value. Use --no-escapes to read them literally.'
 const PLAIN_BACKSLASHES =
-  'its backslashes are taken as they are; --escapes reads them as Cassandra, PostgreSQL and MySQL export them, where ' +
-  '\\\\ is one and \\n a line end.'
+  'reading backslashes literally. Use --escapes for exports of Cassandra, PostgreSQL and MySQL, in which ' +
+  '\\\\ is a backslash and \\n a newline.'
 
 function otherwise(delimiter: string | undefined, rival: string): string {
   const flag = `--delimiter ${rival === '\t' ? 'tab' : `'${rival}'`}`
   return delimiter === undefined
-    ? `each line is taken as a key, though each has a ${nameOf(rival)}; ${flag} reads a table.`
-    : `its columns are parted by ${nameOf(delimiter)}, though each line has a ${nameOf(rival)} ` +
-        `too; ${flag} parts them by that.`
+    ? `treating each line as a key, although every line contains a ${nameOf(rival)}. Use ${flag} to split them into columns.`
+    : `splitting columns at ${nameOf(delimiter)}, although every line also contains a ` +
+        `${nameOf(rival)}. Use ${flag} to split at that instead.`
 }
 
 /** A delimiter in a message. */

@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream/promises'
 import { constants, createGunzip, type Gunzip } from 'node:zlib'
 import * as v from 'valibot'
 import { errorCodes } from '../../base/thrown.js'
+import { command, msg } from '../../base/message.js'
 import { parsedJson } from '../../base/json.js'
 import { snapshotLines } from '../../client/snapshot-lines.js'
 import type { CommandContext } from '../command-context.js'
@@ -40,7 +41,7 @@ const BEGINNING = '{"snapshot":'
 /** The file lacks its end. The rows before the cut are right. */
 export class CutOff extends CommandFailure {
   constructor(file: string, rows: number) {
-    super(`${file} is not whole: it is cut off after ${rows} rows. Take another one.`)
+    super(`${file} is truncated after ${rows} rows. Use another snapshot.`)
   }
 }
 
@@ -56,8 +57,8 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
       throw new CutOff(file, 0)
     throw wrongUse(
       v.is(Newer, json)
-        ? `${file} was saved by a newer release: restore it with that one.`
-        : `${file} is no snapshot: \`murmur snapshot save\` makes one.`,
+        ? `${file} was saved by a newer version of murmur. Restore it with that version.`
+        : msg`${file} is not a snapshot. Create one with ${command('snapshot save')}.`,
     )
   }
   const short = new Set(read.output.short)
@@ -130,8 +131,10 @@ async function* linesIn(file: string, path: string): AsyncGenerator<string, void
 function unreadable(file: string, thrown: unknown): CommandFailure {
   if (thrown instanceof CommandFailure) return thrown
   const [code] = errorCodes(thrown)
-  if (code === 'ENOENT') return wrongUse(`There is no file ${file}.`)
-  if (code === 'EISDIR') return wrongUse(`${file} is a folder: name a file.`)
-  if (code?.startsWith('Z_') === true) return wrongUse(`${file} is no snapshot, or is damaged.`)
-  return new CommandFailure(`${file} cannot be read (${code ?? 'unknown'}): check its rights.`)
+  if (code === 'ENOENT') return wrongUse(`File not found: ${file}.`)
+  if (code === 'EISDIR') return wrongUse(`${file} is a directory, not a file.`)
+  if (code?.startsWith('Z_') === true) return wrongUse(`${file} is not a snapshot, or is corrupt.`)
+  return new CommandFailure(
+    `Cannot read ${file} (${code ?? 'unknown error'}). Check its permissions.`,
+  )
 }

@@ -1,6 +1,7 @@
 /** `murmur snapshot list`: what is in snapshots. Each is read to its end, which finds damage. */
 import { shown } from '../../base/shown.js'
 import type { CommandContext } from '../command-context.js'
+import { joinMessages } from '../../base/message.js'
 import { CommandFailure } from '../failure.js'
 import { dayAndTime } from '../layout/time.js'
 import { trimmedLines } from '../layout/table.js'
@@ -36,7 +37,13 @@ export async function listSnapshots(
   if (listed.length > 0 || json) context.out.write(`${text}\n`)
   const [first] = failures
   if (first === undefined) return
-  throw new CommandFailure(failures.map(({ message }) => message).join('\n'), first.exitCode)
+  throw new CommandFailure(
+    joinMessages(
+      failures.map(({ unrendered }) => unrendered),
+      '\n',
+    ),
+    first.exitCode,
+  )
 }
 
 async function look(file: string, context: CommandContext): Promise<ListedSnapshot> {

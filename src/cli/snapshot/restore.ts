@@ -3,6 +3,7 @@
  * writes every row as a client does. A restore that broke off can simply be run again.
  */
 import { shown } from '../../base/shown.js'
+import { command, msg } from '../../base/message.js'
 import { settled } from '../changes/ring-wait.js'
 import { ask, asked, checked } from '../client/api.js'
 import { accepted } from '../../client/change-answers.js'
@@ -26,7 +27,9 @@ export async function restoreSnapshot(
   const names = head.keyspaces.map(({ name }) => name)
   const { keyspace } = options
   if (keyspace !== undefined && !names.includes(keyspace))
-    throw wrongUse(`${file} has no keyspace ${shown(keyspace)}: it has ${shown(names.join(', '))}.`)
+    throw wrongUse(
+      `${file} has no keyspace ${shown(keyspace)}. It contains: ${shown(names.join(', '))}.`,
+    )
   const url = targetOf(options.api, context)
   const changes = await changesFor(url, head, keyspace)
   for (const left = [...changes]; left.length > 0;) await carryOutSome(url, left, context)
@@ -50,7 +53,7 @@ export async function restoreSnapshot(
   const text = [...said, `${written} rows written.`, ...missing].join('\n')
   const answer = { changes: said, written, short, failed: printed(failed) }
   exactly(context.out).write(`${options.json ? JSON.stringify(answer, null, 2) : text}\n`)
-  if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Restore it again.'))
+  if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Run the restore again.'))
   if (cut !== undefined) throw cut
 }
 
@@ -116,8 +119,8 @@ async function carryOutSome(
 /** The replication is the snapshot's, so a refusal of it, as for a datacenter that is not here, names a step besides. */
 function notCreated(thrown: unknown, keyspace: string): unknown {
   if (!(thrown instanceof CommandFailure) || thrown.code !== 'change.refused') return thrown
-  const create = `murmur keyspace create ${keyspace} --replication DATACENTER=COPIES`
-  const sentence = `${thrown.message} For another replication create it yourself, by \`${create}\`, and restore again.`
+  const create = command('keyspace create', keyspace, '--replication', 'DC=N')
+  const sentence = msg`${thrown.unrendered} To use another replication factor, create the keyspace with ${create}, then run the restore again.`
   return new CommandFailure(sentence, thrown.exitCode, thrown.code)
 }
 

@@ -56,13 +56,16 @@ export async function saveSnapshot(
     if (!(await hasNamed(part, target))) throw taken(file)
     // Not every folder can be synced, such as one of a network share.
     await syncFolder(dirname(target)).catch(() => undefined)
-    const none = rows > 0 ? '' : ' A snapshot has rows alone: it is no backup of PostgreSQL.'
-    const text = `${rows} rows saved in ${shown(file)} (${loadText(size)}).${none}`
+    const none =
+      rows > 0
+        ? ''
+        : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
+    const text = `${rows} rows saved to ${shown(file)} (${loadText(size)}).${none}`
     context.out.write(`${options.json ? JSON.stringify({ file, rows, size }, null, 2) : text}\n`)
   } catch (thrown) {
-    if (stop.signal.aborted) throw new CommandFailure('Nothing was saved.')
+    if (stop.signal.aborted) throw new CommandFailure('Interrupted. Nothing was saved.')
     if (thrown instanceof CommandFailure) throw thrown
-    throw new CommandFailure(`${shown(file)} could not be saved: ${shown(errorText(thrown))}.`)
+    throw new CommandFailure(`Cannot save ${shown(file)}: ${shown(errorText(thrown))}.`)
   } finally {
     forget()
     // Where it could not be made, it cannot be looked for either.
@@ -71,7 +74,7 @@ export async function saveSnapshot(
 }
 
 function taken(file: string): CommandFailure {
-  return wrongUse(`${file} is there already: name another file.`)
+  return wrongUse(`${file} already exists. Choose another file name.`)
 }
 
 /** Gives a whole snapshot its name. @returns false where another file got that name meanwhile */
@@ -138,7 +141,10 @@ async function gather(
     snapshotLines.end,
     ending.findLast((line) => !v.is(snapshotLines.short, line)),
   )
-  if (!last.success) throw new CommandFailure('The agent ended before all was saved: try again.')
+  if (!last.success)
+    throw new CommandFailure(
+      'The agent closed the connection before the snapshot was complete. Try again.',
+    )
   if ('rows' in last.output) return last.output.rows
-  throw new CommandFailure(`Not all rows could be read (${shown(last.output.error)}): try again.`)
+  throw new CommandFailure(`Some rows could not be read (${shown(last.output.error)}). Try again.`)
 }

@@ -76,7 +76,10 @@ export async function expectClosed(
   // One after the other: a promise that rejects before somebody waits for it would end the process.
   for (const [what, attempt] of Object.entries(attempts)) {
     const error = await failureOf(attempt(), `${what} after close`)
-    expectThat(error instanceof StorageError && error.trouble === 'closed', `${what} to say closed`)
+    expectThat(
+      error instanceof StorageError && error.trouble === 'closed',
+      `${what} to reject with the code "closed"`,
+    )
   }
 }
 

@@ -42,32 +42,30 @@ export function engineContract(
   const on = (name: string, body: Parameters<typeof caseOn<Engine>>[2]): Case =>
     caseOn(make, name, body)
   return [
-    on('gives what was written, and nothing else', givesBack),
-    on('keeps all bytes of keys and values, also those that are no text', (engine) =>
-      anyBytes(engine, keyBytes),
-    ),
-    on('takes the last of changes to one key', lastCounts),
-    on('takes an empty value, and one of 1 MiB', valuesOfAnySize),
-    on(`takes a key of ${keyBytes === KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`}`, (engine) =>
+    on('returns what was written, and nothing else', givesBack),
+    on('preserves arbitrary bytes in keys and values', (engine) => anyBytes(engine, keyBytes)),
+    on('applies the last of several changes to one key', lastCounts),
+    on('accepts an empty value and a value of 1 MiB', valuesOfAnySize),
+    on(`accepts a key of ${keyBytes === KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`}`, (engine) =>
       longKey(engine, keyBytes),
     ),
-    on('rejects a longer key and all that is written with it, or keeps it whole', (engine) =>
+    on('either stores a longer key intact or rejects its whole batch', (engine) =>
       longerKeys(engine, keyBytes),
     ),
-    on('takes 4 MiB in one write', largeWrite),
-    on('takes 10,000 changes in one write', longWrite),
-    on('keeps keys in the order of their bytes', inOrder),
-    on('scans and drops spans of thousands of rows', manyRows),
-    on('scans rows of 1 MiB that lie side by side', largeRows),
-    on('keeps its own copy of what was written', ownCopy),
-    on('scans each key once, and misses none, while others are written', besideWrites),
-    on('lets a scan be left early', leftEarly),
-    on('answers gets and scans while it writes', sideBySide),
-    on('drops a span and nothing beside it', dropsSpan),
-    on('keeps everything over a reopening', async (engine, { reopen }) => {
+    on('accepts 4 MiB in one write', largeWrite),
+    on('accepts 10,000 changes in one write', longWrite),
+    on('orders keys bytewise', inOrder),
+    on('scans and drops key ranges of thousands of rows', manyRows),
+    on('scans adjacent rows of 1 MiB', largeRows),
+    on('copies the buffers that it is given', ownCopy),
+    on('scans each key exactly once during concurrent writes', besideWrites),
+    on('allows a scan to be abandoned early', leftEarly),
+    on('serves gets and scans during a write', sideBySide),
+    on('drops a key range and nothing outside it', dropsSpan),
+    on('keeps all data when it is reopened', async (engine, { reopen }) => {
       if (reopen !== undefined) await reopens(engine, reopen)
     }),
-    on(`does what a sorted array does (seed ${seed})`, (engine) =>
+    on(`behaves like a sorted array (seed ${seed})`, (engine) =>
       likeAnArray(engine, Random.from(seed)),
     ),
   ]
@@ -78,7 +76,7 @@ async function givesBack(engine: Engine): Promise<void> {
   await engine.write([put('a', '1'), put('b', '2')])
   expectSame(text(await engine.get(bytes('a'))), '1', 'a')
   await engine.write([put('a', '3'), { key: bytes('b'), value: null }])
-  expectSame(text(await engine.get(bytes('a'))), '3', 'a, written again')
+  expectSame(text(await engine.get(bytes('a'))), '3', 'the overwritten key a')
   expectSame(text(await engine.get(bytes('b'))), 'nothing', 'b, deleted')
   await engine.write([{ key: bytes('never'), value: null }])
   await engine.write([])
@@ -90,7 +88,11 @@ async function anyBytes(engine: Engine, keyBytes: number): Promise<void> {
   await engine.write([{ key, value: all }, ...[...all].map(single)])
   // A key of one byte is also one of the others.
   if (keyBytes > 1)
-    expectSame([...((await engine.get(key)) ?? [])], [...all], 'the value of all 256 bytes')
+    expectSame(
+      [...((await engine.get(key)) ?? [])],
+      [...all],
+      'the value that contains all 256 bytes',
+    )
   for (const byte of all)
     expectSame((await engine.get(Uint8Array.of(byte)))?.[0], byte, `the value of the key ${byte}`)
 }
@@ -111,9 +113,9 @@ async function valuesOfAnySize(engine: Engine): Promise<void> {
   await engine.write([put('empty', ''), { key: bytes('large'), value }])
   expectSame(text(await engine.get(bytes('empty'))), '', 'the empty value')
   const found = await engine.get(bytes('large'))
-  expectThat(isSame(found, value), 'the largest value back')
+  expectThat(isSame(found, value), 'the largest value to be returned by a get')
   const [large] = await entriesIn(engine, { from: bytes('large'), to: null })
-  expectThat(isSame(large?.value, value), 'the largest value back from a scan')
+  expectThat(isSame(large?.value, value), 'the largest value to be returned by a scan')
 }
 
 /** Many engines take none so long: they serve where the keys of all rows are short. */
@@ -122,7 +124,7 @@ async function longKey(engine: Engine, keyBytes: number): Promise<void> {
   await engine.write([put('a', '1'), { key, value: bytes('value') }])
   expectSame(text(await engine.get(key)), 'value', 'its value')
   const found = await entriesIn(engine, { from: bytes('b'), to: null })
-  expectThat(found.length === 1 && isSame(found[0]?.key, key), 'the key back from a scan')
+  expectThat(found.length === 1 && isSame(found[0]?.key, key), 'the key to be returned by a scan')
 }
 
 /** A key that was cut would be that of another row. */
@@ -143,11 +145,14 @@ async function longerKeys(engine: Engine, keyBytes: number): Promise<void> {
       const value = isTaken ? key : undefined
       const found = [await engine.get(beside), isTaken ? await engine.get(key) : undefined]
       const isKept = found.every((each) => (value ? isSame(each, value) : !each))
-      expectThat(isKept, `a key of ${size} bytes to be kept whole, or its write to change nothing`)
+      expectThat(
+        isKept,
+        `a key of ${size} bytes to be stored intact, or its write to change nothing`,
+      )
       await engine.write([{ key: beside, value: null }])
     }
     for (const { key } of await entriesIn(engine, ALL_KEYS))
-      expectThat(key.length === size, `no key but those of ${size} bytes that were written`)
+      expectThat(key.length === size, `only the keys of ${size} bytes that were written`)
     await engine.drop(ALL_KEYS)
     if (size >= KEY_BYTES) return
   }
@@ -158,12 +163,12 @@ async function manyRows(engine: Engine): Promise<void> {
   for (let from = 0; from < MANY; from += 500)
     await engine.write(keys.slice(from, from + 500).map((key) => put(key, key)))
   const count = async (span: Span): Promise<number> => (await keysIn(engine, span)).length
-  expectSame(await count(ALL_KEYS), MANY, 'rows in all')
+  expectSame(await count(ALL_KEYS), MANY, 'the total number of rows')
   const span = { from: bytes('0250'), to: bytes('2250') }
-  expectSame(await count(span), 2000, 'rows in a span')
+  expectSame(await count(span), 2000, 'the rows in a key range')
   await engine.drop(span)
   const left = keys.filter((key) => key < '0250' || key >= '2250')
-  expectSame(await keysIn(engine, ALL_KEYS), left, 'the keys that are left')
+  expectSame(await keysIn(engine, ALL_KEYS), left, 'the remaining keys')
   await engine.drop(ALL_KEYS)
   expectSame(await count(ALL_KEYS), 0, 'rows after all were dropped')
 }
@@ -202,9 +207,13 @@ async function inOrder(engine: Engine): Promise<void> {
   expectSame(found, keys, 'the order')
   const span = { from: Uint8Array.of(0, 0), to: Uint8Array.of(128) }
   const within = (await entriesIn(engine, span)).map(({ key }) => [...key])
-  expectSame(within, [[0, 0], [0, 255], [1], [127]], 'a span with its beginning, without its end')
+  expectSame(
+    within,
+    [[0, 0], [0, 255], [1], [127]],
+    'a key range, which includes its start and excludes its end',
+  )
   const nothing = { from: Uint8Array.of(9), to: Uint8Array.of(3) }
-  expectSame(await entriesIn(engine, nothing), [], 'a span that ends before it begins')
+  expectSame(await entriesIn(engine, nothing), [], 'a key range that ends before it starts')
 }
 
 async function ownCopy(engine: Engine): Promise<void> {
@@ -233,12 +242,12 @@ async function besideWrites(engine: Engine): Promise<void> {
   expectSame(
     lasting.filter((key) => !seen.includes(key)),
     [],
-    'keys that were missed',
+    'keys that the scan skipped',
   )
   expectSame(
     await keysIn(engine, ALL_KEYS),
     '03 04 05 06 07 08 09 095 11 12 13 14'.split(' '),
-    'what the next scan shows',
+    'the result of the next scan',
   )
 }
 
@@ -252,10 +261,13 @@ async function sideBySide(engine: Engine): Promise<void> {
   const writing = engine.write(numbered(100).map((key) => put(key, `new ${key}`)))
   const gets = numbered(100).map((key) => engine.get(bytes(key)))
   const [keys, got] = await Promise.all([keysIn(engine, ALL_KEYS), Promise.all(gets), writing])
-  expectSame(keys, numbered(100), 'the keys of a scan beside a write')
+  expectSame(keys, numbered(100), 'the keys of a scan during a write')
   for (const [i, key] of numbered(100).entries()) {
     const isRight = isSame(got[i], old(key)) || isSame(got[i], bytes(`new ${key}`))
-    expectThat(isRight, 'each get to give the old or the new value of its key, in bytes of its own')
+    expectThat(
+      isRight,
+      'each get to return the old or the new value of its key, in a buffer that is not reused',
+    )
   }
 }
 
@@ -274,10 +286,10 @@ async function dropsSpan(engine: Engine): Promise<void> {
   await engine.drop({ from: bytes('05'), to: bytes('15') })
   await engine.drop({ from: bytes('18'), to: bytes('17') })
   const left = numbered(20).filter((key) => key < '05' || key >= '15')
-  expectSame(await keysIn(engine, ALL_KEYS), left, 'what is left')
+  expectSame(await keysIn(engine, ALL_KEYS), left, 'the remaining rows')
   await engine.drop({ from: bytes('17'), to: null })
   const fewer = left.filter((key) => key < '17')
-  expectSame(await keysIn(engine, ALL_KEYS), fewer, 'what is left of that')
+  expectSame(await keysIn(engine, ALL_KEYS), fewer, 'the remaining rows after a second drop')
 }
 
 async function reopens(engine: Engine, reopen: () => Promise<Engine>): Promise<void> {
@@ -291,9 +303,9 @@ async function reopens(engine: Engine, reopen: () => Promise<Engine>): Promise<v
   ])
   const before = await shown(engine, ALL_KEYS)
   // An engine that stores nothing has the same after a reopening as before.
-  expectThat(before.length > 0, 'the rows that were written, found none')
+  expectThat(before.length > 0, 'the rows that were written, but found none')
   const again = await reopen()
-  expectSame(await shown(again, ALL_KEYS), before, 'what is there after a reopening')
+  expectSame(await shown(again, ALL_KEYS), before, 'the rows after reopening')
 }
 
 async function likeAnArray(engine: Engine, random: Random): Promise<void> {
@@ -305,7 +317,7 @@ async function likeAnArray(engine: Engine, random: Random): Promise<void> {
     const { key } = someChange(random)
     expectSame(text(await engine.get(key)), text(await oracle.get(key)), `round ${round}, a get`)
   }
-  expectSame(await shown(engine, ALL_KEYS), await shown(oracle, ALL_KEYS), 'all that is left')
+  expectSame(await shown(engine, ALL_KEYS), await shown(oracle, ALL_KEYS), 'all remaining rows')
 }
 
 /** One step of a randomised case, on the subject and on what it is held against. */
@@ -339,8 +351,8 @@ export async function checkBatches(engine: Engine, acknowledged: number): Promis
   const entries = await entriesIn(engine, ALL_KEYS)
   const numbers = [...new Set(entries.map(({ value }) => text(value)))]
   if (acknowledged === 0 && numbers.length === 0) return
-  expectThat(entries.length > 0, `batch ${acknowledged} or a later one, found no rows at all`)
-  expectThat(numbers.length === 1 && entries.length === BATCH, 'one whole batch')
+  expectThat(entries.length > 0, `batch ${acknowledged} or a later one, but found no rows`)
+  expectThat(numbers.length === 1 && entries.length === BATCH, 'exactly one complete batch')
   expectThat(Number(numbers[0]) >= acknowledged, `batch ${acknowledged} or a later one`)
 }
 
@@ -367,10 +379,13 @@ async function* scanned(engine: Engine, span: Span): AsyncGenerator<readonly Ent
   for await (const batch of engine.scan(span)) {
     for (const { key } of batch) {
       const { size } = seen
-      expectThat(seen.add(key.join()).size > size, 'each key once in a scan, and one came again')
+      expectThat(
+        seen.add(key.join()).size > size,
+        'a scan to return each key once, but one was repeated',
+      )
     }
     empty = batch.length === 0 ? empty + 1 : 0
-    expectThat(empty <= EMPTY_BATCHES, 'a scan to end once it has no more rows')
+    expectThat(empty <= EMPTY_BATCHES, 'a scan to end after its last row')
     if (batch.length > 0) yield batch
   }
 }

@@ -28,17 +28,17 @@ const NOTHING = new Uint8Array()
 /** What every `Rpc` must do, as cases for a test runner. */
 export function rpcContract(make: Make<RpcPair>): readonly Case[] {
   return [
-    caseOn(make, 'answers questions, many at a time, each with its own', answersEach),
-    caseOn(make, 'carries the largest and the smallest question and answer whole', carriesWhole),
-    caseOn(make, 'refuses with the words of the other side', refuses),
-    caseOn(make, 'says that nobody is there, and that nobody answers', saysWhy),
-    caseOn(make, 'streams pieces in order, beside questions', streams),
-    caseOn(make, 'makes no more pieces than the asker has room for', backPressure),
-    caseOn(make, 'tells the maker of pieces when the asker leaves', leavesEarly),
-    caseOn(make, 'ends a stream with the words of the maker', streamRefused),
-    caseOn(make, 'goes on behind the last piece after each break', resumes),
-    caseOn(make, 'connects again after a break', connectsAgain),
-    caseOn(make, 'ends what is under way when it is closed', closes),
+    caseOn(make, 'matches each of many concurrent requests with its response', answersEach),
+    caseOn(make, 'carries the largest and the smallest request and response intact', carriesWhole),
+    caseOn(make, 'rejects with the error message of the server', refuses),
+    caseOn(make, 'reports an unreachable server and a timeout', saysWhy),
+    caseOn(make, 'streams chunks in order, concurrently with requests', streams),
+    caseOn(make, 'applies backpressure to the producer of a stream', backPressure),
+    caseOn(make, 'notifies the producer when the client abandons a stream', leavesEarly),
+    caseOn(make, 'fails a stream with the error message of its producer', streamRefused),
+    caseOn(make, 'resumes a stream after its last chunk when the connection is lost', resumes),
+    caseOn(make, 'reconnects after a lost connection', connectsAgain),
+    caseOn(make, 'fails pending calls when it is closed', closes),
   ]
 }
 
@@ -49,7 +49,7 @@ async function answersEach({ asker, answerer, there }: RpcPair): Promise<void> {
     numbers.map((i) => asker.ask(there, 'four', Uint8Array.of(i), PATIENT)),
   )
   const [found, wanted] = [answers.map((answer) => [...answer]), numbers.map((i) => [i, 4])]
-  expectSame(found, wanted, 'the answers')
+  expectSame(found, wanted, 'the responses')
 }
 
 async function carriesWhole({ asker, answerer, there }: RpcPair): Promise<void> {
@@ -57,14 +57,14 @@ async function carriesWhole({ asker, answerer, there }: RpcPair): Promise<void> 
   for (const size of [0, 1, 65_535, 65_536, PIECE_BYTES]) {
     const body = Uint8Array.from({ length: size }, (_, i) => (i * 31) % 251)
     const answer = await asker.ask(there, 'echo', body.slice(), PATIENT)
-    expectThat(answer.length === size, `an answer of ${size} bytes`)
+    expectThat(answer.length === size, `a response of ${size} bytes`)
     expectThat(compareBytes(answer, body) === 0, 'the same bytes')
   }
 }
 
 async function refuses({ asker, answerer, there }: RpcPair): Promise<void> {
   const early = await troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'refused')
-  expectThat(early.message !== '', 'a reason before anybody serves')
+  expectThat(early.message !== '', 'an error message before a service is registered')
   answerer.serve(
     serviceOf({
       answer: () => {
@@ -73,7 +73,7 @@ async function refuses({ asker, answerer, there }: RpcPair): Promise<void> {
     }),
   )
   const late = await troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'refused')
-  expectThat(late.message.includes('there is no such thing'), 'the words of the other side')
+  expectThat(late.message.includes('there is no such thing'), 'the error message of the server')
 }
 
 async function saysWhy({ asker, answerer, there, nowhere }: RpcPair): Promise<void> {
@@ -91,9 +91,9 @@ async function streams({ asker, answerer, there }: RpcPair): Promise<void> {
     asker.ask(there, 'echo', Uint8Array.of(7), PATIENT),
   ])
   const wanted = Array.from({ length: 200 }, (_, i) => i)
-  expectSame(pieces, wanted, 'the pieces')
-  expectSame(other, wanted, 'the pieces of a second stream')
-  expectSame([...answer], [7], 'an answer meanwhile')
+  expectSame(pieces, wanted, 'the chunks')
+  expectSame(other, wanted, 'the chunks of a second stream')
+  expectSame([...answer], [7], 'a response during the stream')
 }
 
 async function backPressure({ asker, answerer, there }: RpcPair): Promise<void> {
@@ -102,14 +102,14 @@ async function backPressure({ asker, answerer, there }: RpcPair): Promise<void> 
   answerer.serve(serviceOf({ pieces: counted(200, size, () => made++) }))
   let drawnSoFar = 0
   for await (const { bytes } of asker.open(there, 'count', NOTHING, PATIENT)) {
-    expectThat(bytes.length === size, 'a whole piece')
+    expectThat(bytes.length === size, 'an intact chunk')
     drawnSoFar++
     // A question goes there and back: what was going to be made ahead is made by now.
     await asker.ask(there, 'echo', NOTHING, PATIENT)
     const ahead = made - drawnSoFar
-    expectThat(ahead <= 18, `at most 18 pieces ahead of the asker, and not ${ahead}`)
+    expectThat(ahead <= 18, `at most 18 chunks ahead of the client, but found ${ahead}`)
   }
-  expectSame([drawnSoFar, made], [200, 200], 'the pieces drawn and made')
+  expectSame([drawnSoFar, made], [200, 200], 'the numbers of chunks consumed and produced')
 }
 
 async function leavesEarly({ asker, answerer, there }: RpcPair): Promise<void> {
@@ -122,7 +122,7 @@ async function leavesEarly({ asker, answerer, there }: RpcPair): Promise<void> {
   }
   // The contract has no clock but the transport's: this question is never answered.
   const late = asker.ask(there, 'hang', NOTHING, PATIENT).catch(() => undefined)
-  expectThat((await Promise.race([told, late])) === true, 'the maker of pieces to be told')
+  expectThat((await Promise.race([told, late])) === true, 'the producer to be notified')
 }
 
 async function streamRefused({ asker, answerer, there }: RpcPair): Promise<void> {
@@ -140,8 +140,8 @@ async function streamRefused({ asker, answerer, there }: RpcPair): Promise<void>
       seen.push(numberIn(piece))
   }
   const error = await troubleOf(attempt(), 'refused')
-  expectThat(error.message.includes('the rest is lost'), 'the words of the maker')
-  expectSame(seen, [0, 1, 2], 'the pieces before that')
+  expectThat(error.message.includes('the rest is lost'), 'the error message of the producer')
+  expectSame(seen, [0, 1, 2], 'the chunks before the error')
 }
 
 async function resumes({ asker, answerer, there, cut }: RpcPair): Promise<void> {
@@ -164,8 +164,8 @@ async function resumes({ asker, answerer, there, cut }: RpcPair): Promise<void> 
     if (seen.length === 1 || seen.length === 20 || seen.length === 100) cut()
   }
   const wanted = Array.from({ length: count }, (_, i) => i)
-  expectSame(seen, wanted, 'the pieces over three breaks')
-  expectThat(froms.length >= 3, 'the stream to be opened again')
+  expectSame(seen, wanted, 'the chunks across three lost connections')
+  expectThat(froms.length >= 3, 'the stream to be reopened')
 }
 
 async function connectsAgain({ asker, answerer, there, cut }: RpcPair): Promise<void> {
@@ -179,7 +179,7 @@ async function connectsAgain({ asker, answerer, there, cut }: RpcPair): Promise<
   cut()
   await hanging
   const answer = await asker.ask(there, 'echo', Uint8Array.of(1), PATIENT)
-  expectSame([...answer], [1], 'the answer after a break')
+  expectSame([...answer], [1], 'the response after a lost connection')
 }
 
 async function closes({ asker, answerer, there }: RpcPair): Promise<void> {
@@ -196,9 +196,9 @@ async function troubleOf(
   ...wanted: readonly RpcTrouble[]
 ): Promise<RpcError> {
   const error = await failureOf(promise, 'a call')
-  expectThat(error instanceof RpcError, `an RpcError, and not ${String(error)}`)
+  expectThat(error instanceof RpcError, `an RpcError, but found ${String(error)}`)
   const said = `${error.trouble} (${error.message})`
-  expectThat(wanted.includes(error.trouble), `${wanted.join(' or ')}, and not ${said}`)
+  expectThat(wanted.includes(error.trouble), `${wanted.join(' or ')}, but found ${said}`)
   return error
 }
 

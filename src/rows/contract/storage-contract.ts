@@ -9,15 +9,15 @@ import { changeBoth, engineContract, someSpan } from './engine-contract.js'
 export function storageContract(make: Make<Storage>, seed = 1): readonly Case[] {
   return [
     ...engineContract(make, seed),
-    caseOn(make, `has the digests of a sorted array (seed ${seed})`, (storage) =>
+    caseOn(make, `computes the same digests as a sorted array (seed ${seed})`, (storage) =>
       digests(storage, Random.from(seed)),
     ),
-    caseOn(make, 'gives the values of many keys at once, if it can', (storage) =>
+    caseOn(make, 'returns many values in one call, if it implements `getEach`', (storage) =>
       many(storage, Random.from(seed)),
     ),
-    caseOn(make, 'takes an empty key', emptyKey),
+    caseOn(make, 'accepts an empty key', emptyKey),
     caseOn(make, 'scans in bounded batches, none of them empty', boundedBatches),
-    caseOn(make, 'rejects as closed once it is closed', closed),
+    caseOn(make, 'rejects calls after it is closed', closed),
   ]
 }
 

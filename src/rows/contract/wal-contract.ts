@@ -9,29 +9,29 @@ import { caseOn, expectClosed, expectSame, expectThat, type Case, type Make } fr
 /** What every `Wal` must do, as cases for a test runner. @param seed of the randomised case */
 export function walContract(make: Make<Wal>, seed = 1): readonly Case[] {
   return [
-    caseOn(make, 'counts records from 0 and gives them back in order', countsOn),
-    caseOn(make, 'takes appends in the order in which they were called', inCallOrder),
-    caseOn(make, 'takes an empty record, the largest, and none', extremes),
-    caseOn(make, 'forgets what is trimmed, and never more than there is', trims),
-    caseOn(make, 'reads up to what was durable when it began', readsToTheEnd),
-    caseOn(make, 'rejects as closed once it is closed', closed),
-    caseOn(make, 'uses no position twice over a reopening', async (wal, { reopen }) => {
+    caseOn(make, 'numbers records from 0 and returns them in order', countsOn),
+    caseOn(make, 'applies appends in call order', inCallOrder),
+    caseOn(make, 'accepts an empty record, the largest record and an empty append', extremes),
+    caseOn(make, 'discards trimmed records, and never trims past its end', trims),
+    caseOn(make, 'reads only the records that were durable when the read started', readsToTheEnd),
+    caseOn(make, 'rejects calls after it is closed', closed),
+    caseOn(make, 'never reuses a position after it is reopened', async (wal, { reopen }) => {
       if (reopen !== undefined) await reopens(wal, reopen)
     }),
-    caseOn(make, `does what an array does (seed ${seed})`, (wal, { reopen }) =>
+    caseOn(make, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
       likeAnArray(wal, reopen, Random.from(seed)),
     ),
   ]
 }
 
 async function countsOn(wal: Wal): Promise<void> {
-  expectSame([wal.first, wal.next], [0, 0], 'the ends of an empty log')
+  expectSame([wal.first, wal.next], [0, 0], 'the first and next positions of an empty log')
   expectSame(await wal.append([record(1), record(2)]), 0, 'the first position')
   expectSame(await wal.append([record(3)]), 2, 'the next position')
-  expectSame([wal.first, wal.next], [0, 3], 'the ends')
-  expectSame(await shown(wal, 0), ['0:1', '1:2', '2:3'], 'all of it')
-  expectSame(await shown(wal, 2), ['2:3'], 'the last of it')
-  expectSame(await shown(wal, 3), [], 'what is to come')
+  expectSame([wal.first, wal.next], [0, 3], 'the first and next positions')
+  expectSame(await shown(wal, 0), ['0:1', '1:2', '2:3'], 'all records')
+  expectSame(await shown(wal, 2), ['2:3'], 'the last records')
+  expectSame(await shown(wal, 3), [], 'the records past the end')
 }
 
 async function inCallOrder(wal: Wal): Promise<void> {
@@ -43,24 +43,27 @@ async function inCallOrder(wal: Wal): Promise<void> {
 }
 
 async function extremes(wal: Wal): Promise<void> {
-  expectSame(await wal.append([]), 0, 'where nothing was appended')
+  expectSame(await wal.append([]), 0, 'the position after an empty append')
   await wal.append([new Uint8Array(), new Uint8Array(RECORD_BYTES).fill(9)])
   const found = await recordsFrom(wal, 0)
   const sizes = found.map((each) => each.record.length)
   expectSame(sizes, [0, RECORD_BYTES], 'the sizes')
-  expectThat(found[1]?.record.every((byte) => byte === 9) ?? false, 'the largest record back')
+  expectThat(
+    found[1]?.record.every((byte) => byte === 9) ?? false,
+    'the largest record to be returned intact',
+  )
 }
 
 async function trims(wal: Wal): Promise<void> {
   await wal.append([0, 1, 2, 3, 4].map(record))
   await wal.trim(2)
   await wal.trim(1)
-  expectSame([wal.first, wal.next], [2, 5], 'the ends once trimmed')
-  expectSame(await shown(wal, 0), ['2:2', '3:3', '4:4'], 'what is left')
+  expectSame([wal.first, wal.next], [2, 5], 'the first and next positions after a trim')
+  expectSame(await shown(wal, 0), ['2:2', '3:3', '4:4'], 'the remaining records')
   await wal.trim(99)
-  expectSame([wal.first, wal.next], [5, 5], 'the ends of a log trimmed to nothing')
+  expectSame([wal.first, wal.next], [5, 5], 'the first and next positions of a fully trimmed log')
   expectSame(await wal.append([record(5)]), 5, 'the position after that')
-  expectSame(await shown(wal, 0), ['5:5'], 'what is left then')
+  expectSame(await shown(wal, 0), ['5:5'], 'the records after that')
 }
 
 async function readsToTheEnd(wal: Wal): Promise<void> {
@@ -72,7 +75,7 @@ async function readsToTheEnd(wal: Wal): Promise<void> {
     if (seen.length > 2) break
     await wal.append([record(3)])
   }
-  expectSame(seen, [0, 1], 'what is read while more is appended')
+  expectSame(seen, [0, 1], 'the records read during an append')
 }
 
 async function closed(wal: Wal): Promise<void> {
@@ -89,11 +92,15 @@ async function reopens(wal: Wal, reopen: () => Promise<Wal>): Promise<void> {
   await wal.append([0, 1, 2].map(record))
   await wal.trim(1)
   const second = await reopen()
-  expectSame([second.first, second.next], [1, 3], 'the ends over a reopening')
-  expectSame(await shown(second, 0), ['1:1', '2:2'], 'the records over a reopening')
+  expectSame([second.first, second.next], [1, 3], 'the first and next positions after reopening')
+  expectSame(await shown(second, 0), ['1:1', '2:2'], 'the records after reopening')
   await second.trim(3)
   const third = await reopen()
-  expectSame([third.first, third.next], [3, 3], 'the ends of an empty log over a reopening')
+  expectSame(
+    [third.first, third.next],
+    [3, 3],
+    'the first and next positions of an empty log after reopening',
+  )
   expectSame(await third.append([record(3)]), 3, 'the position after that')
 }
 
@@ -120,7 +127,11 @@ async function likeAnArray(
     const start = Math.max(trimmed, from)
     const wanted = all.slice(start).map((each, i) => `${start + i}:${each}`)
     expectSame(await shown(wal, from), wanted, `round ${round}, from ${from}`)
-    expectSame([wal.first, wal.next], [trimmed, all.length], `round ${round}, the ends`)
+    expectSame(
+      [wal.first, wal.next],
+      [trimmed, all.length],
+      `round ${round}, the first and next positions`,
+    )
   }
 }
 
