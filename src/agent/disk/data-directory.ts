@@ -11,6 +11,7 @@ import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { say } from '../../base/advice.js'
 import { StorageError, type StorageTrouble } from '../../rows/storage.js'
 import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
+import { describeFinding } from '../../cluster/reports/finding.js'
 import { FEATURES } from '../../cluster/record/features.js'
 import { keys, numberBytes, restore, type Restored } from '../../gossip/table/durable.js'
 import { errorCodes, errorText } from '../../base/thrown.js'
@@ -111,9 +112,11 @@ export async function openDataDirectory(
       const ring = hasLost
         ? await muteAfterLoss(directory, database, read.ring, restored?.hostId, witness)
         : read.ring
-      if (hasLost) warn(lossIn(directory, ring))
-      else if (hasZeroedTail)
-        warn(`Data directory ${directory}: ${STATE_LOG_ZEROED.what}. ${STATE_LOG_ZEROED.next}`)
+      const voting =
+        hasLost && ring.muted ? ' This node no longer votes on the ring or on locks.' : ''
+      const finding = hasLost ? STATE_LOST : STATE_LOG_ZEROED
+      if (hasLost || hasZeroedTail)
+        warn(msg`Data directory ${directory}: ${describeFinding(finding)}${voting}`)
       await writeFile(holder, `${process.pid}\n`, { mode: PRIVATE_FILE })
       return {
         database: heldBy(database, holder),
@@ -141,15 +144,6 @@ export async function openDataDirectory(
     }
     throw await known(error, directory, holder)
   }
-}
-
-/** A node mutes itself for the seat among the voters of the locks that its state shows. It may have lost a later one. */
-const MUTED = msg`This node no longer votes on ring changes, but may still vote on locks.
-  Run ${command('doctor')} for the next steps.`
-
-function lossIn(directory: string, { muted }: RestoredRing): MessageText {
-  const mute = muted ? msg` ${MUTED}` : ''
-  return msg`The data directory ${directory} is corrupt: ${STATE_LOST.what}.${mute} ${STATE_LOST.next}`
 }
 
 function isTrouble(error: unknown, trouble: StorageTrouble): boolean {
