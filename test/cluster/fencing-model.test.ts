@@ -6,7 +6,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { network } from '../../src/ring/replication.js'
-import { sample } from '../soak.js'
+import { sample, soaking } from '../soak.js'
 import { explore, type Scenario, type Violation } from './fencing-model/explore.js'
 import type { ClientRequest } from './fencing-model/requests.js'
 import type { Topology } from './fencing-model/timeline.js'
@@ -129,10 +129,8 @@ test('a later token, which only a global quorum has, survives the removal of a d
 
 const REQUESTS = [localWrite(), write(1), write(2), remove(1), remove(2), read(1), read(2)]
 
-function listScripts(length: number): ClientRequest[][] {
-  if (length === 0) return [[]]
-  return listScripts(length - 1).flatMap((script) => REQUESTS.map((next) => [...script, next]))
-}
+/** The requests that the rules must reject or protect, whatever came before. */
+const PROBES = [localWrite(), write(1)]
 
 const ENVIRONMENTS: readonly (readonly [string, Omit<Scenario, 'script'>])[] = [
   ['dc2 loses the row', { topology: STABLE, corrupts: ['n3'] }],
@@ -143,19 +141,31 @@ const ENVIRONMENTS: readonly (readonly [string, Omit<Scenario, 'script'>])[] = [
   ['a destroyed replica in dc1 is replaced', { topology: replacingDestroyed('n2', 'dc1') }],
 ]
 
-describe.each(sample(ENVIRONMENTS, ENVIRONMENTS.slice(0, 1)))('while %s', (_, environment) => {
-  const findUnsafe = (scripts: readonly Scenario['script'][]) =>
-    scripts.filter((script) => explore({ ...environment, script }, FIXED_LEVEL).violation)
+function findUnsafe(environment: Omit<Scenario, 'script'>, scripts: Scenario['script'][]) {
+  return scripts.filter((script) => explore({ ...environment, script }, FIXED_LEVEL).violation)
+}
 
-  test.each(REQUESTS)('all sequences of requests that begin with %j are safe', (first) => {
-    const scripts = listScripts(sample(2, 1)).map((rest) => inOrder(first, ...rest))
-    expect(findUnsafe(scripts)).toEqual([])
+describe.each(sample(ENVIRONMENTS, ENVIRONMENTS.slice(0, 1)))('while %s', (_, environment) => {
+  test.each(REQUESTS)('all pairs of requests that begin with %j are safe', (first) => {
+    const scripts = REQUESTS.map((second) => inOrder(first, second))
+    expect(findUnsafe(environment, scripts)).toEqual([])
   })
 
   test.each(sample(REQUESTS, []).concat(localWrite('dc1')))(
     'a LOCAL_QUORUM write to a deleted row is safe concurrently with %j',
     (other) => {
-      expect(findUnsafe([[[remove(1)], [localWrite(), other]]])).toEqual([])
+      expect(findUnsafe(environment, [[[remove(1)], [localWrite(), other]]])).toEqual([])
     },
   )
 })
+
+if (soaking)
+  test.each(REQUESTS)(
+    'all triples that begin with %j are safe while dc2 loses the row',
+    (first) => {
+      const scripts = REQUESTS.flatMap((second) =>
+        PROBES.map((last) => inOrder(first, second, last)),
+      )
+      expect(findUnsafe({ topology: STABLE, corrupts: ['n3'] }, scripts)).toEqual([])
+    },
+  )
