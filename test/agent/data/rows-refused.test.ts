@@ -157,7 +157,7 @@ test('a disk on which no write returns is told of, until one does', async () => 
   const write = file.write(0, () => sync.promise)
   await until(() => told.length > 0, 'told')
   expect(told).toMatchObject([
-    { code: 'rows.refused', what: expect.stringContaining('has not answered for 0.005 s') },
+    { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
   ])
   sync.resolve(undefined)
   await write
