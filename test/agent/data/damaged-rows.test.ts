@@ -140,11 +140,11 @@ const get = (name: Name, level = 'QUORUM'): Promise<HttpAnswer> =>
   getRow(on(name).keyValue, asked(level), 'apple')
 
 /** A write that counts only where the lock guards the row already. */
-function firstUnderLock(to: Name): Uint8Array {
+function firstUnderLock(to: Name, follows: boolean): Uint8Array {
   const stamp = { millis: Date.now() + 1000, counter: 0, hostId: idOf('n2') }
   const guard = { lock: 'nightly', token: 1, own: true, free: false }
   const value = versionBytes({ stamp, value: encodeUtf8('green'), guard })
-  const ask = { kind: 'write', entry: { key, value }, follows: true } as const
+  const ask = { kind: 'write', entry: { key, value }, ...(follows && { follows }) } as const
   const { epoch } = withKeyspace(founders(...NAMES)).record
   return requestBytes({ epoch, by: idOf('n2'), to: idOf(to), ask })
 }
@@ -253,12 +253,14 @@ describe('a damaged row', () => {
     for (const name of rows.rotten) on(name).storage.rot(key)
     for (const name of rows.away) down.add(name)
     expect(await get('n1')).toMatchObject({ status: 503 })
-    // The coordinator ends before it sends the write again.
-    await Promise.all(
-      rows.rotten.map((name) => on(name).keyValue.answer(ASK, firstUnderLock(name))),
-    )
+    const send = (follows: boolean) =>
+      Promise.all(rows.rotten.map((to) => on(to).keyValue.answer(ASK, firstUnderLock(to, follows))))
+    // The first attempt only presents the token. If the token alone replaced the corrupt row, the
+    // row would seem never to have been written, and a read would return 404.
+    await send(true)
     down.add('n2')
-    // With the token alone in place of the damage, the row would seem never to have been written.
+    expect(await get('n1')).toMatchObject({ status: 503 })
+    await send(false)
     expect((await get('n1')).body).toMatchObject({ value: 'green' })
   })
 
