@@ -183,7 +183,7 @@ test('nothing is written of a file in which a bit has changed', async () => {
   bytes.write('s', bytes.indexOf('right'))
   writeFileSync(join(folder, 'bit.snapshot'), bytes)
   const { world } = await called('snapshot', 'restore', 'bit.snapshot', '--api', api())
-  expect(world.err.text).toContain('is damaged')
+  expect(world.err.text).toContain('is corrupt')
   expect(await command('kv', 'get', 'shop', 'k2')).toBe('v2\n')
 })
 
@@ -211,7 +211,7 @@ test('a changed bit is found also where the checksum is read after the last line
   bytes?.write('y', 1000)
   writeFileSync(join(folder, 'late.snapshot'), bytes ?? '')
   const { world } = await called('snapshot', 'list', 'late.snapshot')
-  expect(world.err.text).toContain('is damaged')
+  expect(world.err.text).toContain('is corrupt')
 })
 
 test('rows that neither a path nor a batch of text can carry are restored', async () => {

@@ -34,9 +34,7 @@ test('it is there after a restart', async () => {
 test('one whose files are damaged is thrown away, with a word', async () => {
   await rm(join(directory, 'CURRENT'))
   const { wal, journal } = await open()
-  expect(warnings).toEqual([
-    expect.stringMatching(/copies is damaged: CURRENT .* they begin again\.$/),
-  ])
+  expect(warnings).toEqual([expect.stringMatching(/copies is corrupt: CURRENT .* restarts\.$/)])
   expect(journal.reached(leg)).toBeUndefined()
   await journal.note(leg, { kind: 'end' })
   expect(journal.reached(leg)?.kind).toBe('end')

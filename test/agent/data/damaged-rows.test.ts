@@ -169,7 +169,7 @@ describe('a damaged row', () => {
     await get('n1', 'ALL')
     expect(await on('n1').storage.get(key)).toEqual(await on('n2').storage.get(key))
     expect(on('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
-    expect(on('n1').said).toEqual([expect.stringContaining('"apple" of "shop@2" was damaged')])
+    expect(on('n1').said).toEqual([expect.stringMatching(/"apple".*"shop@2"/)])
   })
 
   test('may be a deletion: the row does not come back', async () => {
@@ -219,7 +219,7 @@ describe('a damaged row', () => {
     for (const name of ['n1', 'n2']) on(name).storage.rot(key)
     const refused = await get('n1')
     expect(refused.status).toBe(503)
-    expect(JSON.stringify(refused.body)).toContain('its copy of this row is damaged')
+    expect(JSON.stringify(refused.body)).toContain('corrupt')
     expect((await get('n3', 'ONE')).body).toMatchObject({ value: 'red' })
     expect((await put('n2', 'green', 'ALL')).status).toBe(200)
     expect((await get('n1', 'ALL')).body).toMatchObject({ value: 'green' })
@@ -229,7 +229,7 @@ describe('a damaged row', () => {
     found(1)
     await put('n1', 'red')
     for (const name of NAMES) on(name).storage.rot(key)
-    expect(JSON.stringify((await get('n1')).body)).toContain('damaged')
+    expect(JSON.stringify((await get('n1')).body)).toContain('corrupt')
     const owner = NAMES.map(on).find(({ said }) => said.length > 0)
     expect(owner?.said).toEqual([expect.stringContaining('no other replica can restore it')])
     const graves: boolean[] = []

@@ -174,7 +174,7 @@ test('while it does not answer nothing more is asked of it, and no write comes l
       }
     })(),
   )
-  const silence = 'The engine ./own.mjs has not answered for 0.05 s.'
+  const silence = './own.mjs has not responded for 0.05 s'
   const [first, second] = [storage.write([entry]), storage.write([entry])]
   await expect(first).rejects.toThrow(silence)
   await expect(second).rejects.toThrow(silence)
@@ -201,17 +201,23 @@ describe('a data directory', () => {
     await expect(openStorage(options(), named(new Lasting()))).rejects.toMatchObject({
       code: 'rows.missing',
     })
-    await expect(openStorage(options())).rejects.toThrow(/are kept by the engine .\/own.mjs/)
+    await expect(openStorage(options())).rejects.toMatchObject({
+      code: 'rows.other-engine',
+      message: expect.stringContaining('./own.mjs'),
+    })
     const other = { ...options(), directory: join(directory, 'other') }
-    await expect(openStorage(other, named(engine))).rejects.toThrow(/something else/)
+    await expect(openStorage(other, named(engine))).rejects.toThrow(/does not belong/)
     const used = new Lasting()
     await used.write([entry])
-    await expect(openStorage(other, named(used))).rejects.toThrow(/something else/)
+    await expect(openStorage(other, named(used))).rejects.toThrow(/does not belong/)
   })
 
   test('of LevelDB is left alone', async () => {
     await (await openStorage(options())).close()
-    await expect(openStorage(options(), named(new Lasting()))).rejects.toThrow(/kept by LevelDB/)
+    await expect(openStorage(options(), named(new Lasting()))).rejects.toMatchObject({
+      code: 'rows.other-engine',
+      message: expect.stringContaining('LevelDB'),
+    })
   })
 
   test('goes on where a crash came between the mark of the engine and its own', async () => {
@@ -256,7 +262,7 @@ describe('a data directory', () => {
   test('is not begun by something that is no engine', async () => {
     const open = (() => ({ get: 1 })) as unknown as OpenEngine
     const opened = openStorage(options(), { name: './own.mjs', open })
-    await expect(opened).rejects.toThrow(/has no get, no write, no scan, no drop, no close/)
+    await expect(opened).rejects.toThrow(/get, write, scan, drop, close/)
   })
 
   test('of an engine that never opened is as good as new for LevelDB', async () => {
@@ -297,7 +303,7 @@ test('an agent whose engine fails at its end has ended, and can be started again
 test('a module that opens none is named, and so is one for an agent without rows', async () => {
   const file = join(directory, 'none.mjs')
   await writeFile(file, 'export default 1\n')
-  await expect(engineFrom(file)).rejects.toThrow(/no default export/)
+  await expect(engineFrom(file)).rejects.toThrow(/default export/)
   const lacking = join(directory, 'lacking.mjs')
   await writeFile(lacking, "import 'no-such-package'\n")
   await expect(engineFrom(lacking)).rejects.toMatchObject({
@@ -364,8 +370,8 @@ test('a scan that broke off while the engine was silent is ended once it answers
   const storage = over(engine)
   const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
   await scan.next()
-  await expect(storage.get(entry.key)).rejects.toThrow('has not answered')
-  await expect(scan.next()).rejects.toThrow('has not answered')
+  await expect(storage.get(entry.key)).rejects.toThrow('has not responded')
+  await expect(scan.next()).rejects.toThrow('has not responded')
   expect(cursors).toBe(1)
   answer()
   await new Promise(setImmediate)

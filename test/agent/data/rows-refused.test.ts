@@ -156,9 +156,7 @@ test('a disk on which no write returns is told of, until one does', async () => 
   const sync = deferred<undefined>()
   const write = file.write(0, () => sync.promise)
   await until(() => told.length > 0, 'told')
-  expect(told).toMatchObject([
-    { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
-  ])
+  expect(told).toMatchObject([{ code: 'rows.refused', what: expect.stringContaining('0.005 s') }])
   sync.resolve(undefined)
   await write
   expect(told).toEqual([])
