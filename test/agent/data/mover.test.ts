@@ -175,10 +175,13 @@ test('a source that does not act on the epoch yet is asked again', async () => {
   stage.epoch = 4
   const mover = target.mover()
   mover.begin(copy())
-  await until(() => mover.progress()[0]?.waitsFor[0]?.includes('epoch 4 only') === true, 'refusal')
+  await until(() => mover.progress()[0]?.waitsFor[0]?.includes('at epoch 4') === true, 'refusal')
   stage.epoch = 5
   stage.trusted = false
-  await until(() => mover.progress()[0]?.waitsFor[0]?.includes('its last') === true, 'refusal')
+  await until(
+    () => mover.progress()[0]?.waitsFor[0]?.includes('disk of this node') === true,
+    'refusal',
+  )
   stage.trusted = true
   await until(() => target.copied.length === 1, 'copied')
 })

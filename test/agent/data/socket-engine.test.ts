@@ -91,12 +91,12 @@ test('whoever waits when it dies is told, and the next call finds it again', asy
 })
 
 test.each([
-  ['too much', Buffer.from('ffffffff', 'hex'), `more than ${2 * MESSAGE_BYTES} bytes`],
-  ['no fields', Buffer.from('0000000400000009', 'hex'), 'cannot be read'],
+  ['too much', Buffer.from('ffffffff', 'hex'), `exceeds ${2 * MESSAGE_BYTES} bytes`],
+  ['no fields', Buffer.from('0000000400000009', 'hex'), 'malformed'],
   [
     'an entry without a value',
     messageBytes([Buffer.from('ok'), Buffer.from('a')]),
-    'without a value',
+    'without a key or value',
   ],
 ])('%s is named', async (_, junk, said) => {
   const engine = await SocketEngine.open(path())
