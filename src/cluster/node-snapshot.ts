@@ -44,6 +44,7 @@ import { WallTime } from '../gossip/table/wall-time.js'
 import { ClusterIdentity } from '../gossip/wire/cluster-identity.js'
 import { Asking } from '../base/timers.js'
 import { Chain } from './changes/chain.js'
+import { JoinRule } from './changes/join-rule.js'
 import { PresumedDownStore } from './changes/presumed-down.js'
 import { RingEvidence } from './changes/ring-evidence.js'
 import { Downtime } from './downtime.js'
@@ -90,6 +91,7 @@ export const nodeClasses: Classes = {
   Gossip,
   Health,
   Isolation,
+  JoinRule,
   Learner,
   Lease,
   Life,
