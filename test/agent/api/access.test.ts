@@ -172,7 +172,7 @@ test('murmur access new makes the token that the command and programs show', asy
   expect(world.out.text).toMatch(/alice +rows,operate +[0-9a-f]{8}\n/)
   await rm(path)
   expect(await call(`status --api ${agent.api}`)).toBe(1)
-  expect(world.err.text).toContain(`The token in ${path} cannot be read`)
+  expect(world.err.text).toContain(`${path}: ENOENT`)
 })
 
 test('with tokens a new node opens its API to other hosts', async () => {

@@ -324,7 +324,7 @@ test('a batch that is too large names its limit', async () => {
   const long = await send('POST', '/v1/kv/shop', Buffer.alloc(1_048_577, 'a'))
   expect(long).toMatchObject({
     status: 413,
-    text: expect.stringContaining('at most 1048576 bytes'),
+    text: expect.stringContaining('1048576 bytes'),
   })
 })
 

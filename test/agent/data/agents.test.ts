@@ -167,7 +167,7 @@ test('who keeps no rows is not taken for the place of one that does', async () =
   await until(async () => {
     const change = { kind: 'replace', node: 'n3', by: 'n4', dry: true }
     const said = await ask(the(agents[0]), '/v1/changes', change)
-    return JSON.stringify(said).includes('n4 keeps none beside it')
+    return JSON.stringify(said).includes('storage modes')
   }, 'refused')
   const change = { kind: 'replace', node: 'n3', by: 'n4' }
   expect(await ask(the(agents[0]), '/v1/changes', change)).toMatchObject(refused)

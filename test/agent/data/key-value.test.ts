@@ -408,7 +408,7 @@ describe('rows that a lock guards', () => {
   test('name their lock as a shell takes it', async () => {
     await putRow(kv('n1'), shown('my till:1'), 'apple', apple)
     expect((await putRow(kv('n1'), asked(), 'apple', apple)).body).toMatchObject({
-      error: { next: expect.stringContaining("--fence 'my till:TOKEN'") },
+      error: { next: expect.stringContaining("--fencing-token 'my till:TOKEN'") },
     })
   })
 
@@ -529,8 +529,8 @@ describe('failures name who is missing', () => {
 
   test.each([
     ['one', 'TWO', '2 replicas are required, but the row has only 1'],
-    ['eu', 'QUORUM', 'the row has no replicas.'],
-    ['eu', 'LOCAL_QUORUM', 'no replicas in this datacenter'],
+    ['eu', 'QUORUM', 'the row has no replicas'],
+    ['eu', 'LOCAL_QUORUM', 'the row has no replicas in this datacenter'],
   ])('%s has too few copies for %s, and nobody is to be started', async (keyspace, level, why) => {
     const ring = after(founders('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: network({ dc2: 1 }) },

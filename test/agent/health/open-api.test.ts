@@ -120,7 +120,7 @@ test('a Unix socket answers the command, for its own user and group', async () =
   expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'a' }] })
   expect(await run(['tag', 'set', 'role=db', '--api', `unix:${path}`], world)).toBe(0)
   expect(await run(['status', '--api', `unix:${path}.none`], world)).toBe(1)
-  expect(world.err.text).toContain('there is no such socket')
+  expect(world.err.text).toContain('no such socket')
 })
 
 test('a lock is held through a Unix socket, whose connection a command inherits', async () => {

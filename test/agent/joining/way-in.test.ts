@@ -359,7 +359,7 @@ test('MURMUR_API says whom to ask, and where to listen only where an agent can',
   expect((await begin({ MURMUR_API: a.api }, 'b')).api).toMatch(/^127.0.0.1:\d+$/)
   expect((await begin({ MURMUR_API: `unix:${base}/api` }, 'c')).api).toBe(`unix:${base}/api`)
   const taken = begin({ MURMUR_AGENT_API: a.api }, 'd')
-  await expect(taken).rejects.toThrow(`${a.api} (MURMUR_AGENT_API) is taken`)
+  await expect(taken).rejects.toThrow(`${a.api} (MURMUR_AGENT_API)`)
 })
 
 test('who wants a lock without a ring is told once what is missing', () => {

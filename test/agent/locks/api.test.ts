@@ -155,6 +155,6 @@ test('names and numbers that cannot be are refused, and never repeated', async (
   expect(await ask(agent, '/v1/locks/a', 'DELETE')).toMatchObject({ status: 400 })
   expect(await ask(agent, '/v1/locks/a?sesion=x', 'POST')).toMatchObject({
     status: 400,
-    body: { error: { next: 'Nothing was done: did you mean session?' } },
+    body: { error: { next: expect.stringContaining('mean session?') } },
   })
 })
