@@ -30,7 +30,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}autoReplace will soon remove a member that is down'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member that is down will soon be removed by autoReplace'
           runbook: docs/runbook.md#nodeexpiring
           agents: '{{ $value }}'
 

@@ -89,12 +89,12 @@ test('the doctor, a metric and the log say that a certificate has ended, until i
       code: 'certificate.ends',
       node: 'a',
       grave: true,
-      what: expect.stringContaining('has ended (2025-01-01)'),
+      what: expect.stringContaining('2025-01-01'),
     },
   ])
   const end = 'murmur_api_certificate_end_timestamp_seconds'
   expect(await metricsText(sources)).toContain(`\n${end} ${Date.UTC(2025, 0, 1) / 1000}\n`)
-  expect(words.filter((each) => each.includes('has ended'))).toHaveLength(1)
+  expect(words.filter((each) => each.includes('2025-01-01'))).toHaveLength(1)
   await writeFile(join(base, 'key.pem'), 'no key')
   await until(() => found().some(({ code }) => code === 'certificate.refused'))
   await keep(renewed)
@@ -113,13 +113,13 @@ test('its end is told from 14 days before on, of a short life from the last quar
     )
     certificate.begin({ tell: (found) => (finding = found), over: () => (finding = undefined) })
     certificate.close()
-    return finding && [finding.grave, /(has|in) .* \(/.exec(finding.what)?.[0]]
+    return finding && [finding.grave, finding.evidence]
   }
   const end = Date.parse('2126-11-26T02:13:33Z')
   expect(await saidAt(end, 14.1)).toBeUndefined()
-  expect(await saidAt(end, 13.9)).toEqual([false, 'in 13 days ('])
-  expect(await saidAt(end, 0.1)).toEqual([false, 'in 0 days ('])
-  expect(await saidAt(end, -0.1)).toEqual([true, 'has ended ('])
+  expect(await saidAt(end, 13.9)).toEqual([false, expect.objectContaining({ daysLeft: 13 })])
+  expect(await saidAt(end, 0.1)).toEqual([false, expect.objectContaining({ daysLeft: 0 })])
+  expect(await saidAt(end, -0.1)).toEqual([true, expect.objectContaining({ daysLeft: -1 })])
 })
 
 test('files that do not belong together start no agent', async () => {

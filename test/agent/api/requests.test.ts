@@ -52,6 +52,7 @@ beforeEach(async () => {
       history: [],
       outgrown: null,
       obstacle: null,
+      bootstrap: null,
       foreigners: [],
     }),
     record: () => held,
