@@ -9,6 +9,11 @@ const EXACT =
 const OTHER_MATH = 'use src/base/math.ts, and a seeded generator for chance'
 const SOURCE_ORDER = 'its order is not that of writing: use a Map or a list'
 const ELSEWHERE = 'import it from the file that has it'
+const AS_COMMAND = 'write a command as a value: command() of src/base/message.ts'
+const AS_SETTING = 'write a setting as a value: setting() of src/base/message.ts'
+/** A flag within a sentence. Those that belong to other commands than `agent` are plain text. */
+const AGENT_FLAG =
+  '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token|replication|check)[a-z]'
 
 /**
  * What is complained of, by the selector that finds it.
@@ -45,6 +50,14 @@ const plugin = {
     'lasting-signals': rule({
       "MemberExpression[object.name='AbortSignal'][property.name='any']":
         'it forgets a time-out at a garbage collection: use anySignal of src/client',
+    }),
+    'commands-as-values': rule({
+      'Literal[value=/`murmur /]': AS_COMMAND,
+      'TemplateElement[value.cooked=/`murmur /]': AS_COMMAND,
+    }),
+    'settings-as-values': rule({
+      [`Literal[value=/${AGENT_FLAG}/]`]: AS_SETTING,
+      [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: AS_SETTING,
     }),
     'one-name': rule({
       ExportDefaultDeclaration: 'a name is the same for all who import it',

@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
-import { describeSteps, sayRefused } from '../base/advice.js'
+import { describeSteps } from '../base/advice.js'
 import { splitAddress } from '../base/address.js'
 import type { Address } from '../base/machine.js'
 import { Node } from '../cluster/node.js'
@@ -38,7 +38,7 @@ import { logMessage, logOf, withStyle, silentLog } from './events/log.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
 import { keepHealthFile } from './process/health-file.js'
 import { checkOpenApi, isBeyondLoopback, isOpenApi } from './health/open-api.js'
-import { errorInWordsOf, inWordsOf, isGiven, styleOf } from './configuration/origins.js'
+import { errorInWordsOf, isGiven, styleOf } from './configuration/origins.js'
 import { checkRingPlace, nameOf } from './configuration/ring-place.js'
 import type { Recorder } from './recording/recorder.js'
 import { checkRows, isMarked } from './disk/rows-directory.js'
@@ -270,7 +270,7 @@ async function elsewhereOf(
 ): Promise<Finding | undefined> {
   if (configuration.new)
     await checkFounder(configuration, address, wires, encryption?.shield, (reason, steps) =>
-      log.say('warn', inWordsOf(configuration.origins, sayRefused({ reason, steps })), steps),
+      logMessage(log, 'warn', msg`${reason}. ${describeSteps(steps)}`, steps),
     )
   const member = await memberBeside(configuration, address)
   return member === undefined ? undefined : belongsTo(member, configuration)

@@ -69,7 +69,7 @@ async function withJoinCode(given: Configuration, notes: string[]): Promise<Conf
   } catch (error) {
     if (!(error instanceof OperatorError) || error.code !== 'join.unreadable') throw error
     notes.push(
-      `${inWordsOf(given.origins, error.message)} The seeds and the cluster name from the ` +
+      `${inWordsOf(given.origins, error.unrendered.message)} The seeds and the cluster name from the ` +
         'join token are not shown.',
     )
     return given

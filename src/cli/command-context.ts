@@ -9,8 +9,6 @@ import { CommandFailure } from './failure.js'
 
 export interface Output {
   write(text: string): void
-  /** The output below this one, where this one adds --api to advised commands: see `exactly`. */
-  readonly exact?: Output
   /** How commands in messages are spelled here: with the `--api` of this invocation, if any. */
   readonly style?: MessageStyle
   /** Whether this is a terminal. Only there text is coloured and repainted. */
@@ -19,11 +17,6 @@ export interface Output {
   readonly rows: number
   /** Calls back when the terminal changed its size, until the returned function is called. */
   onResize(then: () => void): () => void
-}
-
-/** An output that changes nothing: for the values of users, and for lines that are fitted to a terminal already. */
-export function exactly(output: Output): Output {
-  return output.exact ?? output
 }
 
 /** Prints a message, which may contain commands, and a line break. */

@@ -1,12 +1,12 @@
 /** One call of the command, from arguments to exit code. */
 import { exitCodeOf } from './ending.js'
-import { advising } from './client/typed-here.js'
+import { withCommandStyle } from './client/typed-here.js'
 import { buildProgram } from './program.js'
 import { ownContext } from './command-context.js'
 
 /** @param args what follows the program's name @returns the exit code */
 export function run(args: readonly string[], given = ownContext()): Promise<number> {
-  const context = advising(given, args)
+  const context = withCommandStyle(given, args)
   return exitCodeOf(async () => {
     const program = buildProgram(context)
     const completing = args[0] === 'complete' || args[0] === 'completion'

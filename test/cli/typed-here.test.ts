@@ -1,13 +1,15 @@
 /** Commands that an agent advises ask the agent that the reader has asked, whatever the usual one is. */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { apiIn, typedHere } from '../../src/cli/client/typed-here.js'
+import { apiIn, renderReceived, styleFor } from '../../src/cli/client/typed-here.js'
 import { advise, sayAll, toldStep } from '../../src/base/advice.js'
 import { targetOf } from '../../src/cli/local/target.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { run } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
+
+const typedHere = (text: string, api?: string): string => renderReceived(text, styleFor(api))
 
 /** The names of all commands that do something, each with whether it asks an agent. */
 function commandsOf(
@@ -102,7 +104,7 @@ describe('what a command prints', () => {
     seen: '1',
   }
   const answers: Readonly<Record<string, unknown>> = {
-    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: own } })]), ...told },
+    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: own } })]), grave: 1 },
     '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
     '/v1/locks': { locks: [], next: null },
@@ -140,10 +142,13 @@ describe('what a command prints', () => {
 
   const both = ['`murmur remove n3 --api API`', '`murmur info`']
 
+  const inTop = ['`murmur remove n3 --api API`', '`murmur doctor --api API`']
+
   test.each([
-    ['top', 0, both],
-    ['top', 80, both],
-    ['status --watch', 80, both],
+    ['top', 0, inTop],
+    ['top', 80, inTop],
+    ['status', 0, ['`murmur doctor --api API`']],
+    ['status --watch', 80, ['`murmur doctor --api API`']],
     ['doctor', 0, both],
     ['events', 0, both],
     ['services web', 0, ['`murmur services --api API`']],

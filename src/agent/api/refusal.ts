@@ -2,7 +2,7 @@
  * Every error of the API: `{ error: { code, message, next } }`, the code stable, `next` what to do
  * about it. An error may quote what it refuses, but does not send a megabyte of it back.
  */
-import { sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
 import { HttpAnswer } from './answer.js'
 
@@ -30,8 +30,13 @@ export function errorBody(
   next: MessageText | readonly AdvisedStep[],
 ): ErrorBody {
   const said = { code, message: brief(String(message)) }
-  if (typeof next === 'string' || next instanceof StructuredMessage)
-    return { error: { ...said, next: brief(String(next)) } }
+  if (typeof next === 'string') return { error: { ...said, next: brief(next) } }
+  if (next instanceof StructuredMessage) {
+    const text = brief(next.text)
+    // The step gives the CLI the commands as values.
+    const steps = text === next.text ? { steps: [toldStep(manualStep(next))] } : {}
+    return { error: { ...said, next: text, ...steps } }
+  }
   return { error: { ...said, next: sayAll(next), steps: next.map(toldStep) } }
 }
 

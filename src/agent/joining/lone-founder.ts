@@ -5,6 +5,7 @@
  */
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { msg, setting, type MessageText } from '../../base/message.js'
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { shellWord } from '../../base/shell-word.js'
@@ -29,8 +30,8 @@ const LISTENING: Millis = 1500
 /** Most folders beside the data directory that are looked at. */
 const FOLDERS = 1000
 
-const STILL_CALLED =
-  'Agents with this address in --seeds or --join will keep contacting it: restart them without it, or give this agent another port'
+const STILL_CALLED = msg`Agents with this address in ${setting('seeds')} or ${setting('join')} will
+  keep contacting it: restart them without it, or give this agent another port`
 
 /**
  * @param shield undefined where the agent has no keys
@@ -42,14 +43,15 @@ export async function checkFounder(
   address: Address,
   wires: Wires,
   shield: Shield | undefined,
-  warn: (text: string, steps: readonly AdvisedStep[]) => void,
+  warn: (text: MessageText, steps: readonly AdvisedStep[]) => void,
 ): Promise<void> {
   const { cluster, bind, replace } = configuration
   const join = comeBack(configuration)
   if (replace !== '')
     throw new OperatorError(
       'new.replace',
-      `--new bootstraps an empty ring, so there is no member for --replace ${replace} to replace.`,
+      msg`${setting('new')} bootstraps an empty ring, so there is no member for
+        ${setting('replace', replace)} to replace.`,
       [join],
     )
   // Nobody knows an agent by a port that it was just given.
@@ -69,7 +71,8 @@ export async function checkFounder(
   const again = (sign: string, steps: readonly AdvisedStep[]): OperatorError =>
     new OperatorError(
       'new.again',
-      `This host, ${address}, already belongs to a cluster, as ${sign}: --new would bootstrap a second ring.`,
+      msg`This host, ${address}, already belongs to a cluster, as ${sign}: ${setting('new')} would
+        bootstrap a second ring.`,
       steps,
     )
   if (shown !== undefined) {
@@ -87,7 +90,8 @@ export async function checkFounder(
       throw again(`its old data directory ${former.path} shows`, steps)
     // Releases that did not write down the others founded a ring beside such a directory.
     warn(
-      `${former.path} is an old data directory of this host: --new bootstraps a separate ring`,
+      msg`${former.path} is an old data directory of this host: ${setting('new')} bootstraps a
+        separate ring`,
       steps,
     )
   }
@@ -105,7 +109,8 @@ function backTo({ path, witness }: Former, configuration: Configuration): readon
   const [first = 'another host'] = others
   const joined = comeBack({ ...configuration, keyring }, { others })
   return advise(
-    `Restart this agent with --data-dir ${shellWord(path)} and without --new, which loses no data`,
+    msg`Restart this agent with ${setting('dataDir', path)} and without ${setting('new')}, which
+      loses no data`,
     `If that directory is no longer usable, first start the agent at ${first}`,
     joined,
     'To create a separate cluster, first move that directory out of its parent directory',

@@ -5,6 +5,7 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { ownKeyring } from '../configuration/come-back.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { Opened } from '../disk/data-directory.js'
@@ -35,7 +36,7 @@ export interface WayIn {
 
 /** The start of an agent, which is told what became of its keys. */
 interface Start {
-  readonly warn: (text: string) => void
+  readonly warn: (text: MessageText) => void
   /** The keyring was made for this start: if that fails, a later one without `new` would encrypt with a key of nobody. */
   readonly made: (file: string) => void
 }
@@ -52,14 +53,16 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
   if (isFirst && (code !== undefined || given.seeds.length > 0))
     throw new OperatorError(
       'new.join',
-      '--new cannot be combined with --join or --seeds.',
-      'Give --new only to the first host of a cluster, and --join to all others.',
+      msg`${setting('new')} cannot be combined with ${setting('join')} or ${setting('seeds')}.`,
+      msg`Give ${setting('new')} only to the first host of a cluster, and ${setting('join')} to all
+        others.`,
     )
   if (code !== undefined && isGiven(origins, 'cluster') && given.cluster !== code.cluster)
     throw new OperatorError(
       'join.cluster',
-      `The join code is for the cluster ${code.cluster}, but --cluster is ${given.cluster}.`,
-      'Omit --cluster: the join code contains the cluster name.',
+      msg`The join token is for the cluster ${code.cluster}, but ${setting('cluster')} is
+        ${given.cluster}.`,
+      msg`Omit ${setting('cluster')}: the join token contains the cluster name.`,
     )
   const witness = await readWitness(dataDir)
   const kept = isGiven(origins, 'cluster') ? undefined : witness?.cluster
@@ -118,7 +121,7 @@ export async function keepKey(
   made(file)
   if (isLostAlone)
     warn(
-      `The keyring ${file} is missing. This agent has generated a new key, so earlier join codes are no longer valid.`,
+      `The keyring ${file} is missing. This agent has generated a new key, so earlier join tokens are no longer valid.`,
     )
   return configuration
 }
@@ -130,7 +133,7 @@ async function checkOwner({ ephemeral, keyring, dataDir }: Configuration): Promi
   throw new OperatorError(
     'ephemeral.directory',
     `The data directory ${dataDir} belongs to another node, which would mistake this agent's key for its own.`,
-    'Give this agent its own --data-dir: it stores only its key there.',
+    msg`Give this agent its own ${setting('dataDir')}: it stores only its key there.`,
   )
 }
 
@@ -158,14 +161,15 @@ export function checkKeys(
     throw new OperatorError(
       'keyring.missing',
       `There is no keyring ${file}, and the other members reject this node's messages without it.`,
-      'Start this agent with --join CODE, which contains the key. Run `murmur cluster code` on another host to get the code.',
+      msg`Start this agent with ${setting('join', 'TOKEN')}, which contains the key. Run
+        ${remoteCommand('cluster join-token')} on another host to get the token.`,
     )
   if (existsSync(file)) return
   if (!needsKeys(encryption)) return warn(unencrypted(file))
   throw new OperatorError(
     'keyring.missing',
-    `There is no keyring ${file}, which --encryption ${encryption} needs.`,
-    'Restore it, or start this agent with --new to generate a new key.',
+    msg`There is no keyring ${file}, which ${setting('encryption', encryption)} needs.`,
+    msg`Restore it, or start this agent with ${setting('new')} to generate a new key.`,
   )
 }
 
@@ -185,7 +189,7 @@ async function keepKeyOf(
     // Without a ring nothing shows whose key that is.
     if (own === null)
       warn(
-        `The keyring ${file} has a newer key than the join code and was left unchanged. If it belongs to another cluster, ${withoutKeyring(configuration)}.`,
+        msg`The keyring ${file} has a newer key than the join token and was left unchanged. If it belongs to another cluster, ${withoutKeyring(configuration)}.`,
       )
     return
   }
@@ -195,14 +199,16 @@ async function keepKeyOf(
   if (own !== null && held === undefined && ring === undefined)
     throw new OperatorError(
       'join.early',
-      `There is no keyring ${file}, and the join code predates the bootstrap of the ring, so it may belong to another cluster.`,
-      'Run `murmur cluster code` on another host of the cluster, and use the new code.',
+      `There is no keyring ${file}, and the join token predates the bootstrap of the ring, so it may belong to another cluster.`,
+      msg`Run ${remoteCommand('cluster join-token')} on another host of the cluster, and use the new
+        token.`,
     )
   if (own !== null && (same !== undefined || isOther))
     throw new OperatorError(
       'join.other',
-      `The data directory ${dataDir} and the join code belong to different clusters.`,
-      'Omit --join to keep the node in its cluster. To join the other cluster, use a separate --data-dir.',
+      `The data directory ${dataDir} and the join token belong to different clusters.`,
+      msg`Omit ${setting('join')} to keep the node in its cluster. To join the other cluster, use a
+        separate ${setting('dataDir')}.`,
     )
   await checkOwner(configuration)
   // The file of an operator may have the only copy of its keys.
@@ -210,7 +216,7 @@ async function keepKeyOf(
     const kept = `${file}.${same.mark}`
     await writeKeyring(kept, held)
     warn(
-      `The keyring ${file} belonged to a different cluster than the join code. It now holds the key from the code; its previous keys are in ${kept}.`,
+      `The keyring ${file} belonged to a different cluster than the join token. It now holds the key from the token; its previous keys are in ${kept}.`,
     )
   }
   // Another key under the same id is that of another cluster, and so are the keys beside it.
@@ -218,16 +224,18 @@ async function keepKeyOf(
   if (others.length >= MOST_KEYS)
     throw new OperatorError(
       'keyring.unwritable',
-      `The keyring ${file} has ${MOST_KEYS} keys, the maximum, so the key from the join code cannot be added.`,
+      `The keyring ${file} has ${MOST_KEYS} keys, the maximum, so the key from the join token cannot be added.`,
       'Delete the line of a key that no agent uses any more.',
     )
   await writeKeyring(file, { keys: [key, ...others], mode: held?.mode })
 }
 
 /** Only a keyring in a data directory that this agent holds is surely of no use to others. */
-function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): string {
-  if (keyring !== ownKeyring(dataDir)) return 'give this agent another --keyring'
-  return ephemeral ? 'give this agent another --data-dir' : 'delete it and restart this agent'
+function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): MessageText {
+  if (keyring !== ownKeyring(dataDir)) return msg`give this agent another ${setting('keyring')}`
+  return ephemeral
+    ? msg`give this agent another ${setting('dataDir')}`
+    : 'delete it and restart this agent'
 }
 
 /** Reads a code, or the file that holds one. */
@@ -236,8 +244,8 @@ async function codeIn(text: string): Promise<JoinCode> {
   if (code !== undefined) return code
   throw new OperatorError(
     'join.unreadable',
-    'The join code in --join is incomplete.',
-    'Copy it again: `murmur cluster code` shows it on any host of the cluster.',
+    msg`The join token in ${setting('join')} is incomplete.`,
+    msg`Copy it again: ${remoteCommand('cluster join-token')} shows it on any host of the cluster.`,
   )
 }
 
@@ -249,8 +257,10 @@ async function contentOf(path: string): Promise<string> {
   } catch (error) {
     throw new OperatorError(
       'join.unreadable',
-      `--join is neither a join code nor a readable file (${errorCodes(error)[0] ?? 'no text'}).`,
-      'Pass the output of `murmur cluster code` from any host of the cluster, or a file that contains it.',
+      msg`${setting('join')} is neither a join token nor a readable file
+        (${errorCodes(error)[0] ?? 'no text'}).`,
+      msg`Pass the output of ${remoteCommand('cluster join-token')} from any host of the cluster, or a
+        file that contains it.`,
     )
   }
 }

@@ -8,7 +8,8 @@ import type { QueryOptions } from '../asking.js'
 import { ask, asked, checked, shortUrl } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped } from '../client/follow.js'
-import { allTypedHere, verbatim } from '../client/typed-here.js'
+import { renderReceived } from '../client/typed-here.js'
+import { getAdviceMessage } from '../layout/advice.js'
 import { isOwn } from '../../cluster/cluster-settings.js'
 import { configLines, describeLines, movesLines } from '../layout/changes.js'
 import { outlookLines, watchLine } from '../layout/changes.js'
@@ -18,7 +19,7 @@ import { copiesIn, noCopies } from '../../client/copies.js'
 import { itemOf, questionFor } from '../../client/question.js'
 import type { ChangeBody } from '../../client/wishes.js'
 import { settled, type SettledRing } from './ring-wait.js'
-import { exactly, printLine, type CommandContext } from '../command-context.js'
+import { printLine, type CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 import { printAnswer } from '../queries/print-answer.js'
 import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
@@ -42,13 +43,13 @@ export async function found(
         msg`Bootstrapping the ring with all agents that are up. Check ${command('describecluster')} in a few seconds.`,
         context.out.style,
       ),
-      ...(typeof next === 'string' ? [next] : []),
+      ...(typeof next === 'string' ? [renderReceived(next, context.out.style)] : []),
     ])
     return
   }
   const url = targetOf(options.api, context)
   const { next } = allShown(await ask(url, 'POST /v1/changes', given))
-  if (typeof next === 'string') context.err.write(`${next}\n`)
+  if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
   print(doneText(await settled(url, undefined, context), options), context)
 }
 
@@ -81,15 +82,18 @@ export async function changeRing(
   const changes = waits ? new AskedChanges(await ask(url, 'GET /v1/moves', {})) : undefined
   const wish = dry ? { ...change, dry } : change
   const { body, answer } = await asked(url, 'POST /v1/changes', { body: wish })
-  const { next, ids, waitsFor } = dry ? {} : allShown(checked(body, accepted, url, '/v1/changes'))
+  const { next, steps, ids, waitsFor } = dry
+    ? {}
+    : allShown(checked(body, accepted, url, '/v1/changes'))
+  const advice = getAdviceMessage({ next, steps })
   if (changes !== undefined) {
     changes.add(change, ids)
     // What helps it to begin is of no use in the end.
     const first = waitsFor !== undefined && next !== undefined
-    if (first) context.err.write(`The change is blocked: ${waitsFor}. ${next}\n`)
+    if (first) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
     const done = doneText(await settled(url, changes, context), options)
-    print(done, verbatim(context))
-    if (!options.json && !first && next !== undefined) print(next, context)
+    print(done, context)
+    if (!options.json && !first && next !== undefined) print(advice, context)
     return
   }
   if (options.json) {
@@ -99,15 +103,16 @@ export async function changeRing(
   if (!dry) {
     const status = waitsFor === undefined ? 'Accepted' : `Accepted, but blocked: ${waitsFor}`
     const line = msg`${status}. Follow its progress with ${command('moves')}.`
-    print(joinMessages([line, next ?? ''], '\n'), context)
+    print(joinMessages([line, advice], '\n'), context)
     return
   }
   const seen = allShown(answer)
   if (seen.verdict === 'refused')
     throw new CommandFailure(
-      `The change would be rejected: ${sentence(seen.why)} ${seen.next ?? ''}`.trim(),
+      joinMessages([`The change would be rejected: ${sentence(seen.why)}`, getAdviceMessage(seen)]),
     )
-  print(outlookLines(allTypedHere(seen, options.api)).join('\n'), verbatim(context))
+  const rendered = renderMessage(getAdviceMessage(seen), context.out.style)
+  print(outlookLines({ ...seen, next: rendered || null }).join('\n'), context)
 }
 
 /** What `--wait` prints in the end. */
@@ -179,7 +184,7 @@ export async function config(
   const text = options.json
     ? JSON.stringify(name === undefined ? answer : settings[0], null, 2)
     : configLines(allShown({ ...answer, settings })).join('\n')
-  exactly(context.out).write(`${text}\n`)
+  context.out.write(`${text}\n`)
 }
 
 export async function keyspaces(options: QueryOptions, context: CommandContext): Promise<void> {
@@ -207,7 +212,7 @@ export async function watch(
           'Watch another agent with --api, and use --from to continue after the last epoch shown.',
       )
     const answer = checked(parsedJson(data), itemOf('GET /v1/watch'), url, path)
-    print(options.json ? data : watchLine(allShown(answer)), verbatim(context))
+    print(options.json ? data : watchLine(allShown(answer)), context)
   }
 }
 
@@ -218,7 +223,7 @@ export async function moves(options: QueryOptions, context: CommandContext): Pro
 }
 
 export async function describe(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/cluster', {}, options, verbatim(context), describeLines)
+  await printAnswer('GET /v1/cluster', {}, options, context, describeLines)
 }
 
 /**

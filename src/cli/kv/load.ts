@@ -11,7 +11,7 @@ import type { RouteInput } from '../../client/question.js'
 import { ask, type CheckedAnswer } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { progressFor } from '../terminal/progress.js'
-import { exactly, type CommandContext } from '../command-context.js'
+import type { CommandContext } from '../command-context.js'
 import { targetOf } from '../local/target.js'
 import type { FileOptions, KvOptions } from './options.js'
 import { openRows, type FileRow, type RowsFile } from './rows-file.js'
@@ -184,7 +184,7 @@ export class Loading {
   }
 
   print(json: object, text: string): void {
-    exactly(this.context.out).write(`${this.options.json ? JSON.stringify(json, null, 2) : text}\n`)
+    this.context.out.write(`${this.options.json ? JSON.stringify(json, null, 2) : text}\n`)
   }
 
   /** Waits for a keyspace that was created a moment ago, and is not agreed on yet. */

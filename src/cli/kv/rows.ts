@@ -1,6 +1,6 @@
 /** `murmur kv put`, `get`, `delete` and `replicas`: one row. */
 import { shown } from '../../base/shown.js'
-import { exactly, type CommandContext } from '../command-context.js'
+import type { CommandContext } from '../command-context.js'
 import { ask, type AskLimits } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 import { replicaLines } from '../layout/replicas.js'
@@ -68,7 +68,7 @@ function conditionsIn({ level, seen, fence }: KvOptions, { err }: CommandContext
 }
 
 function print(answer: unknown, text: string, { json }: KvOptions, { out }: CommandContext): void {
-  exactly(out).write(`${json ? JSON.stringify(answer, null, 2) : text}\n`)
+  out.write(`${json ? JSON.stringify(answer, null, 2) : text}\n`)
 }
 
 function missedText(missed: readonly string[]): string {

@@ -1,8 +1,9 @@
 /** Advice from an agent as numbered steps. The dashboard uses this file too. */
 import { parseLegacyMessage } from '../../base/legacy-text.js'
 import {
-  renderMessage,
   StructuredMessage,
+  joinMessages,
+  renderMessage,
   type MessagePart,
   type MessageStyle,
 } from '../../base/message.js'
@@ -29,6 +30,11 @@ export function getStepMessages({ next, steps = [] }: ReceivedAdvice): Structure
   return steps.map(({ says, saysParts }) =>
     saysParts === undefined ? parseLegacyMessage(says) : new StructuredMessage(saysParts),
   )
+}
+
+/** All steps as one paragraph; empty if there are none. */
+export function getAdviceMessage(advice: ReceivedAdvice): StructuredMessage {
+  return joinMessages(getStepMessages(advice))
 }
 
 /** The steps as a numbered list; empty if there are none. */

@@ -3,7 +3,7 @@
  * at the foot what to do next. When rows are few, events give way first.
  */
 import type { WatchedCluster } from './watching.js'
-import { allTypedHere } from '../client/typed-here.js'
+import { renderEventAdvice } from '../client/typed-here.js'
 import type { Colours } from '../command-context.js'
 import { eventLine } from './event.js'
 import { statusWithin } from './fitted-status.js'
@@ -69,6 +69,6 @@ function eventLines({ seen, api }: Picture, room: number, colours: Colours): str
   if (seen.events.length === 0) return []
   const lines = seen.events
     .slice(-room)
-    .map((event) => eventLine(allTypedHere(event, api), colours))
+    .map((event) => eventLine(renderEventAdvice(event, api), colours))
   return ['', colours.bold('Recent events'), ...lines]
 }

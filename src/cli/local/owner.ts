@@ -6,7 +6,7 @@ import { apiUrl, ask } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 import { questionFor } from '../../client/question.js'
 import { follow } from '../client/follow.js'
-import { typedHere } from '../client/typed-here.js'
+import { renderReceived, styleFor } from '../client/typed-here.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent } from '../layout/event-words.js'
 import { waitsOf } from '../layout/names.js'
@@ -103,7 +103,7 @@ function ownedLine({ epoch, nodes }: ClusterStatus, name: string): string | unde
 /** The reason may advise other flags, which no command of a local cluster gives to an agent that is there. */
 function notJoined(dir: string, { name }: LocalAgent, why: string): CommandFailure {
   return new CommandFailure(
-    msg`${name} was not allowed to join: ${typedHere(why, apiOf(dir))} To change its
+    msg`${name} was not allowed to join: ${renderReceived(why, styleFor(apiOf(dir)))} To change its
       flags, edit ${statePath(dir)} and run
       ${command('local restart', name, ...dirArguments(dir))}.`,
   )

@@ -7,7 +7,7 @@ import { splitAddress } from '../../base/address.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { alone } from '../alone.js'
 import { apiUrl } from '../client/api.js'
-import { allTypedHere } from '../client/typed-here.js'
+import { renderEventAdvice } from '../client/typed-here.js'
 import { keyringIn } from '../key/keyring-work.js'
 import { eventLine } from '../layout/event.js'
 import { pictureLines } from '../layout/picture.js'
@@ -153,7 +153,9 @@ export class LocalUp {
     await watchCluster({
       ...this.watching((seen) => void (last = seen)),
       heard: (event) =>
-        this.say(eventLine(allTypedHere(event, apiOf(this.dir, this.context.cwd)), this.colours)),
+        this.say(
+          eventLine(renderEventAdvice(event, apiOf(this.dir, this.context.cwd)), this.colours),
+        ),
     })
     return last
   }

@@ -7,7 +7,7 @@ import { linesOf } from '../../client/open-text.js'
 import { questionFor } from '../../client/question.js'
 import { ask, asked, failureOf, reach, shortUrl } from '../client/api.js'
 import { lockAnswers, type HeldLockAnswer, type LockPage } from '../../client/lock-answers.js'
-import { coloursFor, exactly, type CommandContext } from '../command-context.js'
+import { coloursFor, type CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
 import { changeLines, lockLines, lockStoryLines } from '../layout/locks.js'
 import { targetOf } from '../local/target.js'
@@ -36,7 +36,7 @@ export async function locks(options: ListOptions, context: CommandContext): Prom
   const text = options.json
     ? JSON.stringify({ locks: found, next: null }, null, 2)
     : lockLines(allShown(found), context.wall()).join('\n')
-  exactly(context.out).write(`${text}\n`)
+  context.out.write(`${text}\n`)
 }
 
 /** Prints who holds a lock and who waits, and what each of its voters says. */
@@ -51,7 +51,7 @@ export async function explainLock(
   const text = options.json
     ? JSON.stringify(body, null, 2)
     : lockStoryLines(story, context.wall(), coloursFor(context)).join('\n')
-  exactly(context.out).write(`${text}\n`)
+  context.out.write(`${text}\n`)
 }
 
 /** After so long without a line the agent counts as gone. It sends one every 15 s, of which two may be late. */
@@ -80,5 +80,5 @@ function tell(line: string, { json }: ListOptions, context: CommandContext): voi
   const { success, output } = v.safeParse(lockAnswers.change, parsedJson(line))
   if (!success) return
   const lines = changeLines(allShown(output), context.wall(), coloursFor(context))
-  for (const each of json ? [line] : lines) exactly(context.out).write(`${each}\n`)
+  for (const each of json ? [line] : lines) context.out.write(`${each}\n`)
 }

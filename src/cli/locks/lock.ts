@@ -55,7 +55,7 @@ export async function lock(
     if (thrown.exitCode === NOT_ACQUIRED && given !== undefined) return given
     // The program may itself end with 1, so failures of `murmur` have another status.
     const status = thrown.exitCode === FAILED ? NOT_DONE : thrown.exitCode
-    throw new CommandFailure(thrown.message, status)
+    throw new CommandFailure(thrown.unrendered, status)
   })
   if (status !== 0) throw new CommandFailure('', status)
 }

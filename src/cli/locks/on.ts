@@ -5,6 +5,7 @@
  * one that gets it runs the program, and then keeps the lock for longer than the others wait.
  */
 import { createHash } from 'node:crypto'
+import { renderMessage } from '../../base/message.js'
 import { errorText } from '../../base/thrown.js'
 import { shown } from '../../base/shown.js'
 import type { StreamedEvent } from '../../client/event-parser.js'
@@ -180,7 +181,10 @@ export class OnOneHost {
         this.says(`${words}: handled by another agent.`)
         return 'held'
       }
-      if (!this.stopping.signal.aborted) this.says(`${words}: not run here. ${thrown.message}`)
+      if (!this.stopping.signal.aborted)
+        this.says(
+          `${words}: not run here. ${renderMessage(thrown.unrendered, this.context.err.style)}`,
+        )
       return undefined
     }
   }

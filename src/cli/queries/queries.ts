@@ -4,7 +4,7 @@ import type { QueryOptions } from '../asking.js'
 import { ask, asked, shortUrl } from '../client/api.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { followUntilStopped, MISSED } from '../client/follow.js'
-import { allTypedHere, verbatim } from '../client/typed-here.js'
+import { renderEventAdvice } from '../client/typed-here.js'
 import { eventLine } from '../layout/event.js'
 import { readEvent } from '../layout/event-words.js'
 import { failureDetectorLines, gossipInfoLines } from '../layout/gossip.js'
@@ -13,7 +13,7 @@ import { repairLines } from '../layout/repair.js'
 import { drawnRing, endpointsLines, endpointsNote, rangesLines, ringLines } from '../layout/ring.js'
 import { statusFor } from '../layout/fitted-status.js'
 import { storyLines } from '../layout/story.js'
-import { coloursFor, exactly, type CommandContext } from '../command-context.js'
+import { coloursFor, type CommandContext } from '../command-context.js'
 import { printAnswer } from './print-answer.js'
 import { chosenBy, type Selection } from './selection.js'
 import { namedApi, runningTarget, targetOf } from '../local/target.js'
@@ -58,7 +58,7 @@ export async function status(
   }
   const effective = keyspace !== undefined
   const look = { names, only, tags, versions, api, effective, colours: coloursFor(context) }
-  exactly(context.out).write(`${statusFor(context.out, allShown(answer), look).join('\n')}\n`)
+  context.out.write(`${statusFor(context.out, allShown(answer), look).join('\n')}\n`)
 }
 
 export async function ring(
@@ -173,7 +173,7 @@ export async function repair(options: QueryOptions, context: CommandContext): Pr
 }
 
 export async function gossipinfo(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/gossip', {}, options, verbatim(context), gossipInfoLines)
+  await printAnswer('GET /v1/gossip', {}, options, context, gossipInfoLines)
 }
 
 export async function failuredetector(
@@ -192,10 +192,10 @@ export async function events(options: EventOptions, context: CommandContext): Pr
     if (options.json) print(data, context)
     else if (event === undefined) context.err.write(MISSED)
     else if (event.level !== 'debug' || options.all === true)
-      print(eventLine(allTypedHere(event, options.api), coloursFor(context)), context)
+      print(eventLine(renderEventAdvice(event, options.api), coloursFor(context)), context)
   }
 }
 
 function print(text: string, { out }: CommandContext): void {
-  exactly(out).write(`${text}\n`)
+  out.write(`${text}\n`)
 }

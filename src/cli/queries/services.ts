@@ -8,7 +8,7 @@ import { HEARD } from '../../cluster/reports/service-facts.js'
 import type { QueryOptions } from '../asking.js'
 import { ask, shortUrl } from '../client/api.js'
 import { followUntilStopped, MISSED } from '../client/follow.js'
-import { coloursFor, exactly, type Colours, type CommandContext } from '../command-context.js'
+import { coloursFor, type Colours, type CommandContext } from '../command-context.js'
 import { wrongUse } from '../failure.js'
 import { eventLine } from '../layout/event.js'
 import { readEvent } from '../layout/event-words.js'
@@ -31,7 +31,7 @@ export async function listServices(
     : msg`No services are registered. Add one with ${command('service add web:8080')}.`
   const none = renderMessage(hint, context.out.style)
   const print = (text: string): void => {
-    exactly(context.out).write(`${text}\n`)
+    context.out.write(`${text}\n`)
   }
   const list = async (): Promise<void> => {
     const { services } = await ask(url, 'GET /v1/services', { name, tag: options.tag })

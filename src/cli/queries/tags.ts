@@ -2,7 +2,7 @@
 import { allShown, shown } from '../../base/shown.js'
 import { TAG } from '../../cluster/reports/status.js'
 import { ask, shortUrl } from '../client/api.js'
-import { exactly, type CommandContext } from '../command-context.js'
+import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { natural } from '../../base/natural.js'
 import { tagsText } from '../layout/status.js'
@@ -28,9 +28,7 @@ export async function setTags(
   const url = targetOf(options.api, context)
   for (const [key, body] of tags) await ask(url, 'PUT /v1/facts/:key', { key: TAG + key, body })
   const text = `Set ${pairs.map(shown).join(', ')} on the agent at ${shortUrl(url)}.`
-  exactly(context.out).write(
-    `${options.json ? JSON.stringify({ set: Object.fromEntries(tags) }) : text}\n`,
-  )
+  context.out.write(`${options.json ? JSON.stringify({ set: Object.fromEntries(tags) }) : text}\n`)
 }
 
 /** Takes tags of the asked agent back. */
@@ -43,7 +41,7 @@ export async function deleteTags(
   for (const key of keys.map(checkedKey))
     await ask(url, 'DELETE /v1/facts/:key', { key: TAG + key })
   const text = `Deleted ${keys.join(', ')} from the agent at ${shortUrl(url)}.`
-  exactly(context.out).write(`${options.json ? JSON.stringify({ deleted: keys }) : text}\n`)
+  context.out.write(`${options.json ? JSON.stringify({ deleted: keys }) : text}\n`)
 }
 
 /** Prints the tags of all nodes that have some. */
@@ -59,9 +57,7 @@ export async function listTags(options: QueryOptions, context: CommandContext): 
     .sort((a, b) => natural(a.name, b.name) || natural(a.hostId, b.hostId))
   const rows = allShown(tagged).map(({ name, tags }) => [name, tagsText(tags)])
   const lines = rows.length === 0 ? ['No tags.'] : trimmedLines(rows)
-  exactly(context.out).write(
-    `${options.json ? JSON.stringify(tagged, null, 2) : lines.join('\n')}\n`,
-  )
+  context.out.write(`${options.json ? JSON.stringify(tagged, null, 2) : lines.join('\n')}\n`)
 }
 
 function checkedKey(key: string): string {

@@ -2,7 +2,7 @@
 import { allShown } from '../../base/shown.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { ask, asked, shortUrl } from '../client/api.js'
-import { coloursFor, exactly, type CommandContext } from '../command-context.js'
+import { coloursFor, type CommandContext } from '../command-context.js'
 import { ORDERS, present, type OrderKey } from '../layout/top-nodes.js'
 import { topLines, type TopAnswers, type TopLook } from '../layout/top.js'
 import { watchCluster } from '../layout/watching.js'
@@ -40,7 +40,7 @@ export async function showTop(
   const order = { order: 's', isReversed: false, skipped: 0 } as const
   const look = { ...order, api, seen, answers: await answersFrom(url, status), now: context.wall() }
   const lines = topLines(look, Infinity, Infinity, coloursFor(context))
-  exactly(context.out).write(`${lines.join('\n')}\n`)
+  context.out.write(`${lines.join('\n')}\n`)
 }
 
 /** The answers as they come, without locks: `murmur locks --json` has all of them. */

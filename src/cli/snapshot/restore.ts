@@ -9,7 +9,7 @@ import { ask, asked, checked } from '../client/api.js'
 import { accepted } from '../../client/change-answers.js'
 import { AskedChanges } from '../../client/asked-changes.js'
 import type { ChangeBody } from '../../client/wishes.js'
-import { exactly, type CommandContext } from '../command-context.js'
+import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 import { failureText, forBatch, Loading, printed, type FailedRow } from '../kv/load.js'
 import type { FileRow, RowsFile } from '../kv/rows-file.js'
@@ -52,7 +52,7 @@ export async function restoreSnapshot(
       : [`The snapshot is partial: rows of ${shown(short.join(', '))} may be missing.`]
   const text = [...said, `${written} rows written.`, ...missing].join('\n')
   const answer = { changes: said, written, short, failed: printed(failed) }
-  exactly(context.out).write(`${options.json ? JSON.stringify(answer, null, 2) : text}\n`)
+  context.out.write(`${options.json ? JSON.stringify(answer, null, 2) : text}\n`)
   if (failed.length > 0) throw new CommandFailure(failureText(failed, 'Run the restore again.'))
   if (cut !== undefined) throw cut
 }

@@ -2,7 +2,7 @@
  * A picture of lines that is repainted in place, only where lines changed. It is on the terminal's
  * alternate screen, so that the text from before comes back at the end.
  */
-import { exactly, type Output, type CommandContext } from '../command-context.js'
+import { type Output, type CommandContext } from '../command-context.js'
 import { clip, visibleLength } from './clip.js'
 
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[2J'
@@ -21,7 +21,7 @@ export class Screen {
   private open = true
 
   constructor(context: CommandContext) {
-    this.out = exactly(context.out)
+    this.out = context.out
     this.out.write(ENTER)
     this.forget = [
       this.out.onResize(() => this.paintAnew(WIPE)),

@@ -98,11 +98,11 @@ export function readCopyFact(bytes: Uint8Array): readonly CopyProgress[] {
 export function keeping(kind: string): string {
   switch (kind) {
     case 'kv':
-      return 'rows of its own (--kv)'
+      return 'the built-in store'
     case 'own':
-      return "those of a data plane of one's own (--own-data)"
+      return 'an external store'
     default:
-      return 'none'
+      return 'no store'
   }
 }
 

@@ -2,7 +2,8 @@
  * How a node outside the ring requests to enter it: by a join, by replacing the member that
  * `--replace` names, or by replacing the member that it was before it lost its disk.
  */
-import type { AdvisedRefusal } from '../../base/advice.js'
+import { command, joinMessages, msg, setting } from '../../base/message.js'
+import { manualStep, type AdvisedRefusal } from '../../base/advice.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import {
@@ -220,9 +221,9 @@ export class JoinRule {
     if (old !== undefined && requests.stays(old.hostId)) return undefined
     if (old?.state === 'joining') {
       if (peers.identity(old.hostId) === undefined && this.isMeeting(sight.now)) return undefined
-      const how = 'Stop it first, or start this node without --replace'
+      const how = msg`Stop it first, or start this node without ${setting('replace')}`
       const reason = `${old.name} is still joining and is up`
-      this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
+      this.refuse('replace', { reason, steps: [manualStep(how)] })
       return undefined
     }
     if (old !== undefined && called.length === 1)
@@ -230,11 +231,18 @@ export class JoinRule {
     const isMet = called.every(({ hostId }) => peers.identity(hostId) !== undefined)
     if (!isMet && this.isMeeting(sight.now)) return undefined
     const dead = called.filter(({ hostId }) => !peers.isPresent(hostId))
-    const ids = dead.map(({ hostId }) => `\`--replace ${hostId}\``).join(' or ')
-    const named = ids === '' ? '--replace and one of the names in `murmur status`' : ids
-    const how = `Start it with ${named}, or without --replace to join as an additional node`
+    const ids = joinMessages(
+      dead.map(({ hostId }) => setting('replace', hostId)),
+      ' or ',
+    )
+    const named =
+      dead.length > 0
+        ? ids
+        : msg`${setting('replace')} and one of the names in ${command('status')}`
+    const how = msg`Start it with ${named}, or without ${setting('replace')} to join as an additional
+      node`
     const reason = `${called.length} ring members are named ${this.replaces}`
-    this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
+    this.refuse('replace', { reason, steps: [manualStep(how)] })
     return undefined
   }
 
@@ -293,9 +301,9 @@ export class JoinRule {
     if (seen?.kind !== 'refused') return undefined
     const isBack = wish.kind === 'replace' && peers.isPresent(wish.hostId)
     if (!isBack) return { reason: seen.why, steps: seen.steps }
-    const how = 'Restart it without --replace to join as an additional node'
+    const how = msg`Restart it without ${setting('replace')} to join as an additional node`
     const reason = `${nameIn(named.record, wish.hostId)} is up and cannot be replaced`
-    return { reason, steps: [{ do: 'mend', how }] }
+    return { reason, steps: [manualStep(how)] }
   }
 
   /** Why this node may not join members that keep another kind of data: it could not copy their rows. */
@@ -309,7 +317,7 @@ export class JoinRule {
     const names = unlike.map(({ name }) => name).join(', ')
     const theirs = keeping(peers.keeps(first.hostId))
     return {
-      reason: `this node keeps ${keeping(own)} beside it, and members of the ring ${theirs}: ${names}`,
+      reason: `this node uses ${keeping(own)}, but members of the ring use ${theirs}: ${names}`,
       steps: [{ do: 'mend', how: 'Restart it with the same storage settings as the members' }],
     }
   }
@@ -321,7 +329,7 @@ export class JoinRule {
     if (this.settings.replaces === '')
       return this.refuse('join', { reason, steps: joiningAnew(name) })
     const how = 'Restart it with the same settings and an empty data directory'
-    this.refuse('replace', { reason, steps: [{ do: 'mend', how }] })
+    this.refuse('replace', { reason, steps: [manualStep(how)] })
   }
 
   /** Tells the operator once why this node cannot come in. */

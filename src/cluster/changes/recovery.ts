@@ -4,6 +4,8 @@
  * lost node that comes back merges nothing. Lost members stay in the ring without a vote until what
  * is left of their copies has been copied.
  */
+import { manualStep } from '../../base/advice.js'
+import { command, msg } from '../../base/message.js'
 import { grouped } from '../../base/grouped.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -91,8 +93,9 @@ function problemWith(record: RingRecord, survivors: readonly HostId[]): Recovery
   if (left < majority(voters.length)) return undefined
   return refused(
     `${left} of ${voters.length} voters survive, and ${majority(voters.length)} form a quorum, so no recovery is needed`,
-    'Start them, then run `murmur doctor` for advice on the others. If it reports some of ' +
-      'them as voter.mute, their disks are stale: name only the most recent node as the survivor.',
+    manualStep(msg`Start them, then run ${command('doctor')} for advice on the others. If it reports
+      some of them as voter.mute, their disks are stale: name only the most recent node as the
+      survivor.`),
   )
 }
 

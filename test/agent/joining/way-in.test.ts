@@ -241,8 +241,8 @@ test('nobody is told to delete a keyring that may be that of another node', asyn
   await start({ ...own('a'), ephemeral: true, join: otherCode() })
   await start({ ...own('b'), ephemeral: true, keyring, join: otherCode() })
   expect(warnings).toEqual([
-    expect.stringMatching(/a newer key than the join code.* another --data-dir\.$/),
-    expect.stringMatching(/a newer key than the join code.* another --keyring\.$/),
+    expect.stringMatching(/a newer key than the join token.* another --data-dir\.$/),
+    expect.stringMatching(/a newer key than the join token.* another --keyring\.$/),
   ])
 })
 
@@ -259,7 +259,7 @@ test('a node without a ring says that it does not take the key of a code, as it 
   await (await start({ ...own('a'), join: codeOf([1]) })).stop('now')
   const code = codeOf([])
   await (await start({ ...own('a'), join: code })).stop('now')
-  expect(warnings).toEqual([expect.stringMatching(/a newer key than the join code.* delete/)])
+  expect(warnings).toEqual([expect.stringMatching(/a newer key than the join token.* delete/)])
   rmSync(join(base, 'a/keyring'))
   await start({ ...own('a'), join: code })
   expect(keysOf('a')).toEqual([readJoinCode(code)?.key])

@@ -1,6 +1,7 @@
 /** Findings about replicas, repair and disks. */
 import { listed } from '../../../base/listed.js'
 import { command, msg, remoteCommand } from '../../../base/message.js'
+import { keeping } from '../../changes/copy-fact.js'
 import {
   counted,
   defineFinding,
@@ -27,12 +28,6 @@ export interface KeyspaceAvailability extends RangeCounts {
   readonly atRisk: number
   readonly down: readonly string[]
   readonly rejectingWrites: readonly string[]
-}
-
-const STORAGE_MODES: Readonly<Record<string, string>> = {
-  kv: 'the built-in store',
-  own: 'an external store',
-  '': 'no store',
 }
 
 export const DATA_FINDINGS = {
@@ -175,7 +170,7 @@ export const DATA_FINDINGS = {
     cause: ({ members }) => {
       const groups = [...new Set(members.map(({ store }) => store))].map((store) => {
         const names = members.filter((each) => each.store === store).map(({ name }) => name)
-        return `${withVerb(names, 'uses', 'use')} ${STORAGE_MODES[store] ?? store}`
+        return `${withVerb(names, 'uses', 'use')} ${keeping(store)}`
       })
       return `The members use different kinds of store: ${groups.join('; ')}`
     },
