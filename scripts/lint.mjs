@@ -13,7 +13,7 @@ const AS_COMMAND = 'write a command as a value: command() of src/base/message.ts
 const AS_SETTING = 'write a setting as a value: setting() of src/base/message.ts'
 /** A flag within a sentence. Those that belong to other commands than `agent` are plain text. */
 const AGENT_FLAG =
-  '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token|replication|check)[a-z]'
+  '^(?!(.|\\n)*fleet[.]sh)(.|\\n)*[a-z:,] [(]?--(?!wait|partial|fencing-token)[a-z]'
 
 /**
  * What is complained of, by the selector that finds it.
@@ -56,7 +56,8 @@ const plugin = {
       'TemplateElement[value.cooked=/`murmur /]': AS_COMMAND,
     }),
     'settings-as-values': rule({
-      [`Literal[value=/${AGENT_FLAG}/]`]: AS_SETTING,
+      [`Literal[value=/${AGENT_FLAG}/]:not(CallExpression[callee.name=/[cC]ommand$/] > Literal)`]:
+        AS_SETTING,
       [`TemplateElement[value.cooked=/${AGENT_FLAG}/]`]: AS_SETTING,
     }),
     'one-name': rule({

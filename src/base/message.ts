@@ -122,17 +122,6 @@ export function joinMessages(texts: readonly MessageText[], separator = ' '): St
   )
 }
 
-/** Transforms the plain text of a message and keeps its commands and settings. */
-export function mapText(
-  text: MessageText,
-  transform: (plain: string) => string,
-): StructuredMessage {
-  const { parts } = toMessage(text)
-  return new StructuredMessage(
-    parts.map((part) => (typeof part === 'string' ? transform(part) : part)),
-  )
-}
-
 export function renderMessage(text: MessageText, style: MessageStyle = {}): string {
   if (typeof text === 'string') return text
   return text.parts.map((part) => renderPart(part, style)).join('')

@@ -35,7 +35,7 @@ test('a node without rows does not join a ring whose members keep some, and says
   const [refused] = tales(world, 'ring.refused')
   expect(refused).toMatchObject({ by: 'n4', event: { wish: 'join' } })
   expect(refused?.event.reason).toMatch(
-    /^this node keeps none beside it, and members of the ring rows of its own \(--kv\): n\d, n\d, n\d$/,
+    /^this node uses no store, but members of the ring use the built-in store: n\d, n\d, n\d$/,
   )
   // The same the other way round; and who is like the others comes in.
   keeps(world, [fourth], 'own')

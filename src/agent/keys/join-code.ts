@@ -71,6 +71,7 @@ export function inviting(code: string, flags: readonly string[] = []): string[] 
   return [
     `To add a host to the cluster ${cluster}, run this on it:`,
     '',
+    // oxlint-disable-next-line murmur/settings-as-values -- a command line for another host
     `  murmur agent --join ${[code, ...flags].join(' ')}`,
     '',
     'Keep the join token secret: anyone who has it can join the cluster.',
