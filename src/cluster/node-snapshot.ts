@@ -45,6 +45,7 @@ import { ClusterIdentity } from '../gossip/wire/cluster-identity.js'
 import { Asking } from '../base/timers.js'
 import { Chain } from './changes/chain.js'
 import { JoinRule } from './changes/join-rule.js'
+import { ObservedDecisions } from './changes/observed-decisions.js'
 import { PresumedDownStore } from './changes/presumed-down.js'
 import { RingEvidence } from './changes/ring-evidence.js'
 import { Downtime } from './downtime.js'
@@ -106,6 +107,7 @@ export const nodeClasses: Classes = {
   Missing,
   MovedRows,
   Node,
+  ObservedDecisions,
   Outbox,
   Page,
   Pages,
