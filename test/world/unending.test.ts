@@ -9,7 +9,7 @@ import { preview } from '../../src/cluster/changes/preview.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import type { RingChange } from '../../src/cluster/intent.js'
-import { Node } from '../../src/cluster/node.js'
+import { Node, type NodeOptions } from '../../src/cluster/node.js'
 import { recoverySteps } from '../../src/cluster/recovery-advice.js'
 import { network } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -372,7 +372,10 @@ test('a keyspace that would need a node that is being removed is made after the 
 })
 
 test('a decommission that would freeze the ring waits, until the dead voter is removed', () => {
-  const { world, hosts } = founded(3, { seed: 1 })
+  // The record's digest picks the remaining lock voter, which must not be n3. Level 4 fixes it.
+  const make = (options: NodeOptions, now: number): Node =>
+    new Node({ ...options, features: 4 }, now)
+  const { world, hosts } = founded(3, { seed: 1, make })
   const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.run(5000)
   kill(world, n3)
