@@ -37,7 +37,7 @@ export async function* bytesOf(response: Response, silence: number): AsyncGenera
     }
   } catch (error) {
     if (error instanceof ClientError) throw error
-    throw broken('The connection to the agent was lost.', error)
+    throw broken('The connection to the agent broke.', error)
   } finally {
     reader?.cancel().catch(() => undefined)
   }

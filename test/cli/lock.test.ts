@@ -163,7 +163,7 @@ describe('a lock that is lost', () => {
       () => agent.holder && say(agent.holder, { event: 'lost', why: 'Nobody heard it: silence.' }),
     ],
     ['the connection breaks', 'broke', () => agent.holder?.destroy()],
-    ['nothing is heard', 'said nothing', () => (agent.beats = false)],
+    ['nothing is heard', 'for 1000 ms', () => (agent.beats = false)],
   ])('%s: the command is ended', async (name, why, lose) => {
     const ended = lock('a', deaf(name.replaceAll(' ', '-')))
     await until(() => existsSync(file(name.replaceAll(' ', '-'))))
