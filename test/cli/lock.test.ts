@@ -108,7 +108,7 @@ describe('a lock that another one has', () => {
 
   test('--try does not wait, and its status is that of no command', async () => {
     const { world, ended } = await held()
-    const err = 'murmur: Lock nightly is held by n3 (pid 7): Wait.\n'
+    const err = 'murmur: The lock nightly is held by n3 (pid 7): Wait.\n'
     expect(await lock('nightly --try', 'echo ran >tried')).toEqual({ code: 75, err })
     expect(await lock('nightly --try -E 0', 'echo ran >tried')).toEqual({ code: 0, err: '' })
     expect(existsSync(file('tried'))).toBe(false)
