@@ -51,8 +51,7 @@ test('doctor shows impact, causes, numbered steps and the runbook link within 80
     '    will be lost.',
     'Runbook: http://127.0.0.1:7980/runbook#nodedown',
     '',
-    'The cluster cannot tolerate another node failure: data or the ring would lose',
-    'its quorum.',
+    'The cluster cannot tolerate another node failure.',
   ])
 })
 

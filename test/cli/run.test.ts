@@ -88,7 +88,7 @@ describe('asking an agent', () => {
       const told = await call(['explain', 'n2', '--api', address])
       expect(told.out).toContain('n2 has been down since')
       expect(told.out).toContain('(10.0 s ago)')
-      expect(told.out).toContain('Accused by n1 at')
+      expect(told.out).toContain('Suspected by n1 at')
       const asJson = await call(['explain', 'n2', '--api', address, '--json'])
       expect(JSON.parse(asJson.out)).toEqual(explanation)
     }))

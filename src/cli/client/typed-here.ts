@@ -5,7 +5,6 @@
 import { parseLegacyMessage } from '../../base/legacy-text.js'
 import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { CommandContext } from '../command-context.js'
-import type { ToldEvent } from '../layout/event-words.js'
 
 /** Commands that contact no agent, or work on local files. */
 const APART =
@@ -30,7 +29,10 @@ export function renderReceived(text: string, style: MessageStyle | undefined): s
 }
 
 /** Renders the advice in an event. Its other fields may quote users, and stay as they are. */
-export function renderEventAdvice(event: ToldEvent, api: string | undefined): ToldEvent {
+export function renderEventAdvice<Event extends Readonly<Record<string, unknown>>>(
+  event: Event,
+  api: string | undefined,
+): Event {
   const { reason } = event
   return typeof reason === 'string'
     ? { ...event, reason: renderReceived(reason, styleFor(api)) }

@@ -4,7 +4,7 @@ import { command, msg, renderMessage, type MessageStyle } from '../../base/messa
 import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import { counted, withVerb } from '../../cluster/reports/findings/definition.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
-import { getStepMessages } from './advice.js'
+import { getStepMessages } from '../../client/received-advice.js'
 
 export interface Headline {
   /** The cause, as one sentence. */
@@ -68,8 +68,7 @@ function findReplacement(name: string, moves: MovesAnswer['moves']): string | un
 /** How many more node failures the cluster tolerates; '' without a ring. */
 export function formatTolerance({ mayFail, needed }: DoctorAnswer): string {
   if (mayFail === null) return ''
-  if (mayFail === 0)
-    return 'The cluster cannot tolerate another node failure: data or the ring would lose its quorum.'
+  if (mayFail === 0) return 'The cluster cannot tolerate another node failure.'
   const failures = counted(mayFail, 'more node failure')
   // Services, locks and range movements can depend on a node although data and the ring do not.
   return needed.length === 0

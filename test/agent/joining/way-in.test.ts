@@ -241,8 +241,8 @@ test('nobody is told to delete a keyring that may be that of another node', asyn
   await start({ ...own('a'), ephemeral: true, join: otherCode() })
   await start({ ...own('b'), ephemeral: true, keyring, join: otherCode() })
   expect(warnings).toEqual([
-    expect.stringMatching(/a newer key than the join token.* another --data-dir\.$/),
-    expect.stringMatching(/a newer key than the join token.* another --keyring\.$/),
+    expect.stringMatching(/a newer key than the join token.* another `dataDir`\.$/),
+    expect.stringMatching(/a newer key than the join token.* another `keyring`\.$/),
   ])
 })
 

@@ -8,13 +8,13 @@ function portOf(address: Address): number {
   return splitAddress(address)?.port ?? 0
 }
 
-export interface Suspicions extends AboutNode {
+export interface RefutedSuspicions extends AboutNode {
   readonly address: Address
   /** Refuted suspicions in the last five minutes. */
   readonly suspicions: number
 }
 
-function describeSuspicions({ node, suspicions }: Suspicions): string {
+function describeSuspicions({ node, suspicions }: RefutedSuspicions): string {
   return `${node} was suspected ${suspicions} times in 5 minutes and refuted it each time`
 }
 
@@ -113,7 +113,9 @@ export const NETWORK_FINDINGS = {
     ],
   }),
 
-  'member.unreached': defineFinding<Suspicions & { readonly connection: 'refused' | 'silent' }>({
+  'member.unreached': defineFinding<
+    RefutedSuspicions & { readonly connection: 'refused' | 'silent' }
+  >({
     summary: 'a member is suspected repeatedly because messages do not reach it',
     critical: false,
     cause: (evidence) =>
@@ -127,7 +129,7 @@ export const NETWORK_FINDINGS = {
     ],
   }),
 
-  'member.suspected': defineFinding<Suspicions & { readonly hasAnsweredUdp: boolean }>({
+  'member.suspected': defineFinding<RefutedSuspicions & { readonly hasAnsweredUdp: boolean }>({
     summary: 'a member is suspected repeatedly and refutes each suspicion',
     critical: false,
     cause: (evidence) => `${describeSuspicions(evidence)}: it responds late`,

@@ -1,0 +1,24 @@
+/** Turns the advice in a response of the API back into messages, whichever version sent it. */
+import { parseLegacyMessage } from '../base/legacy-text.js'
+import { joinMessages, StructuredMessage, type MessagePart } from '../base/message.js'
+
+/** The advice in a response of the API. */
+export interface ReceivedAdvice {
+  readonly next?: string | null | undefined
+  readonly steps?:
+    | readonly { readonly says: string; readonly saysParts?: readonly MessagePart[] | undefined }[]
+    | undefined
+}
+
+/** The text of each step, with its commands and settings as values. */
+export function getStepMessages({ next, steps = [] }: ReceivedAdvice): StructuredMessage[] {
+  if (steps.length === 0) return next ? [parseLegacyMessage(next)] : []
+  return steps.map(({ says, saysParts }) =>
+    saysParts === undefined ? parseLegacyMessage(says) : new StructuredMessage(saysParts),
+  )
+}
+
+/** All steps as one paragraph; empty if there are none. */
+export function getAdviceMessage(advice: ReceivedAdvice): StructuredMessage {
+  return joinMessages(getStepMessages(advice))
+}
