@@ -125,7 +125,7 @@ describe('agents that are recorded', () => {
     const stop = ['--until-event', 'member.down', '--trace']
     const { code, out } = await cluster.murmur('replay', 'n1.rec', ...stop)
     expect(code).toBe(0)
-    expect(out).toContain('event member.down n3 accused by')
+    expect(out).toContain('event member.down n3 suspected by')
     expect(out).toMatch(/from 127\.0\.0\.1:\d+: ping \d+ for n1/)
     expect(out).toContain('Identical up to here, trace hash ')
     expect(out).toMatch(/^DN {2}n3 /m)
