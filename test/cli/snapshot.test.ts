@@ -154,7 +154,7 @@ test('into other datacenters it is restored by the step that the refusal names',
   writeFileSync(join(folder, 'far.snapshot'), gzipSync(text))
   const { world } = await called('snapshot', 'restore', 'far.snapshot', '--api', api())
   const [, create = ''] = /fra1.*`murmur (.*)`/.exec(world.err.text) ?? []
-  await command(...create.replace('DATACENTER=COPIES', 'dc1=2').split(' '), '--wait')
+  await command(...create.replace('DC=N', 'dc1=2').split(' '), '--wait')
   expect(await command('snapshot', 'restore', 'far.snapshot')).toBe('1 rows written.\n')
   await command('keyspace', 'drop', 'far', '--wait')
 })

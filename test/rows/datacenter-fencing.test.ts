@@ -33,15 +33,16 @@ function createCluster(features: number = FEATURE_LEVELS.datacenterFencing) {
 }
 
 test('the first token of a row is rejected while a datacenter is down, and says why', async () => {
-  const { a, c, down, told, get } = createCluster()
+  const { a, c, down, told, put, get } = createCluster()
+  await put('0')
   down.add(c.id)
   const write = a.kv.put({ ...apple, value: encodeUtf8('1'), seen: NO_MOMENT, fence }, 90)
   const read = a.kv.get({ ...apple, fence: nextFence }, 90)
   await told(write)
-  const short = [{ refused: [] }, { refused: [c.id] }]
-  const failure = { outcome: { escalation: 'first-token', short } }
-  expect([await write, await read]).toMatchObject([failure, failure])
-  expect(await get()).toBeNull()
+  const escalation = 'first-token'
+  expect(await write).toMatchObject({ outcome: { escalation, short: [{ refused: [c.id] }] } })
+  expect(await read).toMatchObject({ outcome: { escalation, trouble: 'unavailable' } })
+  expect(await get()).toBe('0')
 })
 
 test('below feature level 5 the first token of a row needs only a global quorum', async () => {

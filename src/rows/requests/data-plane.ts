@@ -456,7 +456,10 @@ export class DataPlane<Caller> extends Plane<Caller, PlaneEffect<Caller>> {
 /** What a client is told: "unavailable" promises that nothing was done, and replicas may have a write that was tried. */
 export function toldOf({ outcome, tried }: Extract<PlaneEffect<never>, { kind: 'done' }>): Outcome {
   const isAlone = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
-  return isAlone && tried ? { ...outcome, trouble: 'refused' } : outcome
+  if (!isAlone || tried === undefined) return outcome
+  // The last step sent no request, so replica sets with enough live nodes are not to blame.
+  const short = outcome.short.filter((set) => set.missing.length - set.refused.length < set.needed)
+  return { ...outcome, trouble: 'refused', short }
 }
 
 function entryOf({ value, fence }: Put, key: Uint8Array, stamp: Stamp): Entry {
