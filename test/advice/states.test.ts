@@ -35,6 +35,7 @@ const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
 const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/health/told.test.ts': ['tokens.refused', 'keyring.refused', 'rows.engine'],
   'test/agent/health/reach.test.ts': ['bind.loopback', 'udp.blocked'],
+  'test/agent/net/address-family.test.ts': ['address.family'],
   'test/agent/health/stalls.test.ts': ['node.stalled'],
   'test/agent/health/open-api.test.ts': ['api.open'],
   'test/agent/health/listening-upkeep.test.ts': ['address.shut'],

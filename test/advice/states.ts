@@ -478,6 +478,7 @@ const COSTLY = ['replace', 'join', 'murmur remove'] as const
 /** What agents find wrong with themselves: `src/agent` tells these, and `src/rows`. */
 export const TOLD: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
+  'address.family',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['locks.old-disk', 'databases.full', 'database.unwritable', 'service.failing'] as const),

@@ -4,6 +4,7 @@
  * reach the node by the API of an agent.
  */
 import { describe, expect, test } from '@jest/globals'
+import { say } from '../../src/base/advice.js'
 // Loaded beforehand: on a busy machine that takes longer than a command waits for its answer.
 import '../../src/agent/api/changes.js'
 import { openApi } from '../../src/agent/api/server.js'
@@ -429,7 +430,7 @@ test('a name that two members share is asked for by its id, and that is taken', 
   world.start(vague, world.seedsOf(vague))
   world.run(5000)
   const [refused] = tales(world, 'ring.refused').map(({ event }) => event.steps)
-  expect(refused).toMatchObject([{ how: expect.stringContaining(`\`--replace ${twin.hostId}\``) }])
+  expect(refused).toMatchObject([{ how: expect.stringContaining(`--replace ${twin.hostId}`) }])
   exact.replaces = twin.hostId
   world.start(exact, world.seedsOf(exact))
   settle(world, hosts, (record) => membersIn(record).join() === 'n1,n2,n3,n4,n9')
@@ -440,7 +441,7 @@ test.each([
   ['a majority of the copies is not', () => down(6, 2), 'ranges.unavailable'],
 ])('while %s there, a change that waits has the advice of the doctor', async (_, state, code) => {
   const scene = state()
-  const { next } = known(
+  const { next, steps } = known(
     findingsOf(scene).find((each) => each.code === code),
     code,
   )
@@ -448,7 +449,8 @@ test.each([
   expect((await typed(scene, `${leave} --dry-run`)).out.text).toContain(next)
   expect(await type(scene, leave)).toBe('')
   scene.world.run(10_000)
-  expect((await typed(scene, 'murmur moves')).out.text).toContain(next)
+  const { text } = (await typed(scene, 'murmur moves')).out
+  steps.forEach((step, index) => expect(text).toContain(`${index + 1}. ${say(step)}`))
 })
 
 /** Named by advice and refusals too, and harmless: each is taken as it stands there. */
@@ -464,7 +466,18 @@ const LOOKS = [
 ]
 /** These need more than a ring: tokens, keys, rows, locks, files or an older release. They have tests of their own. */
 const ELSEWHERE = [
-  ...['access', 'agent', 'key', 'lock', 'snapshot', 'repair', 'replay', 'leave', 'cluster code'],
+  ...[
+    'access',
+    'agent',
+    'key',
+    'lock',
+    'snapshot',
+    'repair',
+    'replay',
+    'leave',
+    'cluster join-token',
+  ],
+  ...['contract', 'explain'],
 ]
 
 test('commands that advice names to look further are taken', async () => {
@@ -490,9 +503,11 @@ test('every command that the doctor, the planner or the API names is typed here'
   const refused = REFUSED.flatMap(([typed, , step]) => [typed, String(step)])
   const typed = [...steps, ...refused, ...LOOKS, RESET, 'murmur cluster recover'].join('\n')
   const named = sourcesUnder('src/cluster', 'src/agent/api').flatMap(({ text }) =>
-    [...text.matchAll(/`murmur ((?:cluster|config|keyspace) [a-z]+|[a-z]+)/g)].map(
-      ([, command = '']) => command,
-    ),
+    [
+      ...text.matchAll(
+        /(?<=[$][{](?:remoteC|c)ommand\(')((?:cluster|config|keyspace) [a-z-]+|[a-z]+)/g,
+      ),
+    ].map(([, command = '']) => command),
   )
   expect(named.length).toBeGreaterThan(10)
   const strange = named.filter(

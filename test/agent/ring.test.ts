@@ -99,7 +99,9 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
   expect(await doctor.json()).toMatchObject({ well: true, findings: [] })
 
   // Its directory may go, and says so. Started with it once more, the node is there for nobody.
-  expect(await readFile(join(base, 'n3', 'left'), 'utf8')).toMatch(/^This node left at epoch/)
+  expect(await readFile(join(base, 'n3', 'left'), 'utf8')).toMatch(
+    /^This node left the ring at epoch/,
+  )
   const again = await start('n3', 3)
   const ready = await fetch(`http://${again.api}/readyz`)
   expect(ready.status).toBe(503)

@@ -144,8 +144,8 @@ describe('a killed agent', () => {
       expect(time).toBeLessThanOrEqual(Date.now())
     }
     const text = await cluster.ask('explain', 'n2')
-    expect(text.out).toMatch(/^n2 is down since /)
-    expect(text.out).toMatch(/^Accused by n[13] at [0-9:.]+ \(phi /m)
+    expect(text.out).toMatch(/^n2 has been down since /)
+    expect(text.out).toMatch(/^Suspected by n[13] at [0-9:.]+ \((phi |connection refused)/m)
   })
 
   test('is stopped in the list, and cannot be killed again', async () => {

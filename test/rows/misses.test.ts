@@ -91,9 +91,7 @@ test('one that was there and refused a write under an old record is named, and w
   expect(known.missedWhileUp(n3, shop, NOW)).toBe(true)
   expect(known.missedWhileUp(n3, shop, NOW + MINUTE)).toBe(false)
   const found = dataDangers(four.record, NOBODY, viewOf(known.all), NOW + 9 * MINUTE)
-  expect(found.map(({ what }) => what)).toEqual([
-    'n3 may lack rows: 9 min ago others took a write that it refused, because the ring was changing',
-  ])
+  expect(found).toMatchObject([{ evidence: { node: 'n3', sinceMs: 9 * MINUTE, downMs: 0 } }])
 })
 
 test('the doctor names each replica once, whoever knows of it', () => {
@@ -104,9 +102,9 @@ test('the doctor names each replica once, whoever knows of it', () => {
   other.missedWhileDown(idOf('n4'), shop, NOW + 5 * MINUTE)
   const view = viewOf(one.all, other.all, [])
   const found = dataDangers(four.record, NOBODY, view, NOW + 10 * MINUTE)
-  expect(found.map(({ code, what }) => [code, what.slice(0, 40)])).toEqual([
-    ['replica.behind', 'n3 may lack rows: it was away for 20 min'],
-    ['replica.behind', 'n4 may lack rows: it was away for 5 min '],
+  expect(found).toMatchObject([
+    { code: 'replica.behind', evidence: { node: 'n3', downMs: 20 * MINUTE } },
+    { code: 'replica.behind', evidence: { node: 'n4', downMs: 5 * MINUTE } },
   ])
   expect(dataDangers(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
 })

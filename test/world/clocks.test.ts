@@ -50,7 +50,7 @@ describe.each([2 * YEAR, -2 * YEAR, -53 * YEAR])('one of four begins %d ms off',
   test('all name its clock and the one of a newcomer, until they are right', () => {
     const how = `is \\d+ days ${off > 0 ? 'ahead of' : 'behind'} the others`
     const what = ['n4', 'new'].map((name) =>
-      expect.stringMatching(new RegExp(`^the clock of ${name} ${how}`)),
+      expect.stringMatching(new RegExp(`^The clock of ${name} ${how}`)),
     )
     for (const host of world.live) {
       expect(named(world, host).sort()).toEqual(what)
@@ -197,7 +197,7 @@ test('a node that stood still takes the times in the messages that waited for no
   expect(known(stalled.node, 'it runs').time(world.now)).toBe(wrong.node?.time(world.now))
   world.setClock(wrong, -100_000)
   world.run(10_000)
-  expect(named(world, stalled)).toEqual([expect.stringContaining('the clock of n3')])
+  expect(named(world, stalled)).toEqual([expect.stringContaining('clock of n3')])
 })
 
 test.each([2, 4])(

@@ -15,7 +15,7 @@ test('a decommissioned node that is started again says what it is, and how to co
   world.crash(n4)
   world.start(n4, world.seedsOf(n4))
   world.run(60_000)
-  const reason = expect.stringMatching(/left at epoch \d+/)
+  const reason = expect.stringMatching(/left the ring at epoch \d+/)
   const steps = [{ do: 'stop', node: 'n4' }, { do: 'join' }]
   const told = tales(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
   expect(told).toEqual([{ by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } }])

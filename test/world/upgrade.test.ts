@@ -69,7 +69,7 @@ test('a newcomer with an older program stays out, and is told why', () => {
     { kind: 'ring.outgrown', epoch, features: 2, understood: 1 },
   ])
   const [finding] = diagnose(viewOf(world, old), ringOf(old), 0)
-  expect(finding).toMatchObject({ grave: true, next: expect.stringContaining('newer murmur') })
+  expect(finding).toMatchObject({ grave: true, code: 'program.too-old' })
   exchange(old, 2)
   settle(world, [...hosts, old], (record) => membersIn(record).length === 4)
 })
