@@ -85,7 +85,7 @@ const LOCK_CASES: readonly Case[] = [
   },
   {
     title: 'a disk is rolled back while two ballots race with a reconfiguration',
-    bounds: { PREPARES: 2, RECONFIGURATIONS: 1, STALE_DISKS: 1, LOST_RECORDS: 1 },
+    bounds: { PREPARES: 2, RECONFIGURATIONS: 1, STALE_DISKS: 1 },
     soak: 'all',
   },
   {

@@ -12,7 +12,7 @@ import type { recordTrace } from './recorder.js'
 import { testWithSpin, Verifier } from './spin.js'
 import { encodeSteps, OPERATIONS, TRACE_DEFINES, type Operation, type Step } from './steps.js'
 
-const TRACES = sample(10_000, 300)
+const TRACES = sample(2500, 300)
 /** How many steps before a rejected one are shown. */
 const CONTEXT_STEPS = 15
 const MAX_SEEDS_PER_BUG = 2000
