@@ -1,6 +1,6 @@
 /** The steps of a finding as a numbered list. */
 import { renderMessage } from '../base/message.js'
-import { getStepMessages, type ReceivedAdvice } from '../cli/layout/advice.js'
+import { getStepMessages, type ReceivedAdvice } from '../client/received-advice.js'
 import { Said } from './said.js'
 
 export function formatStepTexts(advice: ReceivedAdvice): string[] {
