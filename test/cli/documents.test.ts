@@ -24,7 +24,8 @@ const PAGES = [
   ...readdirSync(join(root, 'docs')).flatMap((name) =>
     name.endsWith('.md') ? [`docs/${name}`] : [],
   ),
-  ...['README.md', 'SECURITY.md', 'examples/README.md', 'bench/README.md'],
+  ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'],
+  ...['SECURITY.md', 'examples/README.md', 'bench/README.md'],
   ...['examples/postgresql/README.md', 'examples/rooms/README.md'],
   ...['src/README.md', 'simulations/swarm/README.md', 'simulations/data/README.md'],
   ...['test/swarm/README.md', 'test/judge/README.md', 'test/security-claims.md'],

@@ -12,6 +12,7 @@ import * as v from 'valibot'
 import { buildLibrary } from '../built.js'
 import { soaking } from '../soak.js'
 import { PATIENCE, until } from '../until.js'
+import { ending } from './live-cluster.js'
 
 const Packed = v.tuple([
   v.object({ filename: v.string(), files: v.array(v.object({ path: v.string() })) }),
@@ -67,9 +68,6 @@ function firstSample(page: string): string {
   return /```ts\n(.*?)```/s.exec(read(page))?.[1] ?? ''
 }
 
-/** The first sample of the README, with an end. */
-const sample = (): string => `${firstSample('README.md')}\nawait agent.stop('leave')\n`
-
 /** The modules and packages that one of its modules needs. */
 function reachedFrom(entry: string) {
   const packages = new Set<string>()
@@ -90,14 +88,14 @@ function reachedFrom(entry: string) {
 }
 
 describe('the package', () => {
-  test('runs the sample of the README in a JavaScript project', () => {
-    writeFileSync(join(project, 'sample.js'), sample())
-    // Where no other copy is known.
+  test('runs the sample of the README in a JavaScript project', async () => {
+    writeFileSync(join(project, 'sample.js'), firstSample('README.md'))
+    // A private home directory hides other instances on this machine.
     const env = { ...process.env, HOME: project }
-    const options = { cwd: project, env, encoding: 'utf8', timeout: PATIENCE } as const
-    const { stdout, stderr } = spawnSync(process.execPath, ['sample.js'], options)
-    expect(stderr).toBe('')
-    expect(stdout).toBe('I do job 17\n')
+    const program = spawn(process.execPath, ['sample.js'], { cwd: project, env, timeout: PATIENCE })
+    program.stdout.once('data', () => program.kill())
+    const { out, err } = await ending(program)
+    expect({ out, err }).toEqual({ out: 'This instance is the leader\n', err: '' })
   })
 
   test('hands over what a program leads before SIGTERM ends it', async () => {
@@ -143,7 +141,7 @@ describe('the package', () => {
       }
       const config = join(project, `tsconfig.${name.replace(' ', '-')}.json`)
       writeFileSync(config, JSON.stringify({ compilerOptions, files: ['sample.ts', 'client.ts'] }))
-      writeFileSync(join(project, 'sample.ts'), sample())
+      writeFileSync(join(project, 'sample.ts'), firstSample('README.md'))
       writeFileSync(join(project, 'client.ts'), firstSample('docs/clients.md'))
       const compiler = join(process.cwd(), 'node_modules/typescript-native/bin/tsc')
       const { stdout } = spawnSync(process.execPath, [compiler, '-p', config], { encoding: 'utf8' })
