@@ -13,7 +13,7 @@ const ASKING = [
     'cli/three-agents',
     'deploy/chart',
   ],
-  ...['examples/engines', 'pages', 'spec/search', 'spec/trace'],
+  ...['examples/engines', 'pages', 'site', 'spec/search', 'spec/trace'],
 ].map((name) => `test/${name}.test.ts`)
 
 // A test that has moved would wait no longer, and be skipped only where installing is slow.

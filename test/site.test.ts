@@ -1,0 +1,43 @@
+/** The manual stays within its size budgets, and builds into a site without broken links. */
+import { expect, test } from '@jest/globals'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { present } from '../scripts/mdbook.mjs'
+import { buildManual } from '../scripts/site.mjs'
+import { known } from '../src/base/assert.js'
+import { brokenLinks } from './book/built.js'
+
+const MAX_MANUAL_WORDS = 55_000
+const MAX_CHANGELOG_BYTES = 10_000
+
+test('the manual has at most 55,000 words', () => {
+  const pages = readdirSync('docs').filter((name) => name.endsWith('.md'))
+  const text = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md']
+    .concat(pages.map((name) => `docs/${name}`))
+    .map((path) => readFileSync(path, 'utf8'))
+    .join('\n')
+  expect(text.split(/\s+/).length).toBeLessThanOrEqual(MAX_MANUAL_WORDS)
+})
+
+test('the changelog has at most 10 KB', () => {
+  expect(statSync('CHANGELOG.md').size).toBeLessThanOrEqual(MAX_CHANGELOG_BYTES)
+})
+
+const mdbook = present(process.env)
+const withMdbook = mdbook === null ? test.skip : test
+
+withMdbook('every link of the built manual leads to a page, heading or file (needs mdBook)', () => {
+  const site = mkdtempSync(join(tmpdir(), 'murmur-manual-'))
+  try {
+    buildManual(known(mdbook, 'mdBook'), site)
+    // `npm run site` adds the book and the library reference, which take too long to build here.
+    expect(brokenLinks(site).sort()).toEqual([
+      'companions.html: api/index.html',
+      'companions.html: book/index.html',
+      'index.html: book/index.html',
+    ])
+  } finally {
+    rmSync(site, { recursive: true })
+  }
+})
