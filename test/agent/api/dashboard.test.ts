@@ -137,7 +137,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
     await cluster.ask('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
     const own = await open(cluster.url('n1'))
-    await own.getByText('Cluster settings').click()
+    await own.getByText('Cluster settings', { exact: true }).click()
     await own.getByRole('rowheader', { name: 'app.flags' }).waitFor()
     expect(await own.getByText(/^\(default: \)$/).count()).toBe(0)
     await press('Set app.flags', own)
@@ -223,7 +223,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   test('stops no other agent that has its address by now', async () => {
     const own = await open(cluster.url('n1'))
     await press('n1', own)
-    await press(/^Stop n1/, own)
+    await press('Stop n1 for a restart', own)
     await own.locator('input[name=confirm]').fill('n1')
     const other = cluster.url('n2')
     await own.route(/v1\/drain/, async (route) => {
