@@ -163,7 +163,7 @@ test('what no restart mends has an exit code of its own', async () => {
   expect(await first.code).toBe(0)
   const { host, code } = begin({ cluster: 'other' })
   expect(await code).toBe(5)
-  expect(host.err).toContain('belongs to the cluster murmuration')
+  expect(host.err).toContain('belongs to cluster murmuration')
 })
 
 test('a program of its own runs inside it, and ends it when it fails', async () => {
