@@ -236,7 +236,7 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
       ways: [[/^murmur config set /]],
     },
   ],
-  'intent.waits': [{ when: 'a removal finds no majority', state: waiting, ways: [[CANCEL]] }],
+  'intent.waits': [{ when: 'a removal finds no majority', state: waiting, ways: [['start']] }],
   'node.outside': [
     { when: 'a newcomer died outside', state: stranger, ways: [[/^murmur forget /]] },
   ],
@@ -477,7 +477,7 @@ const ELSEWHERE = [
     'leave',
     'cluster join-token',
   ],
-  ...['contract', 'explain'],
+  ...['contract', 'explain', 'watch'],
 ]
 
 test('commands that advice names to look further are taken', async () => {

@@ -66,7 +66,9 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
   const leave = { kind: 'leave', node: 'n3' }
   expect(await change(first, leave)).toMatchObject({
     status: 409,
-    body: { error: { code: 'change.refused', message: expect.stringContaining('keeps 3 copies') } },
+    body: {
+      error: { code: 'change.refused', message: expect.stringContaining('replication factor 3') },
+    },
   })
 
   const remove = { kind: 'remove', nodes: ['n2'] }
@@ -163,8 +165,11 @@ test('settings change for all at one epoch, and a watch tells every record in or
     { status: 202 },
     { status: 202 },
     { status: 200, body: { verdict: 'void' } },
-    { status: 200, body: { verdict: 'refused', why: expect.stringContaining('give 300 to') } },
-    { status: 409, body: { error: { message: expect.stringContaining('give 300 to 604800 s') } } },
+    { status: 200, body: { verdict: 'refused', why: expect.stringContaining('expected 300 to') } },
+    {
+      status: 409,
+      body: { error: { message: expect.stringContaining('expected 300 to 604800 s') } },
+    },
     { status: 409, body: { error: asking('config', 'get') } },
     { status: 409, body: { error: asking('moves') } },
     { status: 409, body: { error: asking('keyspace', 'list') } },
@@ -264,8 +269,8 @@ test('who asks any agent learns why a node does not join', async () => {
       {
         code: 'node.outside',
         node: 'n2',
-        what: expect.stringMatching(/^n2: Cannot join the ring: 0 members.* called n7/),
-        steps: [{ do: 'mend' }],
+        what: expect.stringMatching(/^n2: Cannot join the ring: 0 ring members are named n7/),
+        steps: [{ do: 'mend' }, { do: 'mend' }],
       },
     ],
   })

@@ -111,7 +111,7 @@ describe('three agents', () => {
 
 const onLinux = existsSync('/dev/full') ? test : test.skip
 onLinux('a command whose output does not fit on the disk says so', () => {
-  const script = '"$0" "$1" version > /dev/full'
+  const script = '"$0" "$1" --version > /dev/full'
   const { status, stderr } = spawnSync('sh', ['-c', script, process.execPath, cluster.program])
   expect(status).toBe(1)
   expect(String(stderr)).toBe(

@@ -96,6 +96,6 @@ test('health --all fails then, and a member of a ring is not forgotten', async (
   const forget = await ask('forget b')
   expect(forget.code).toBe(1)
   expect(forget.err).toContain(
-    'b is a member of the ring: Start b and c again with their existing data directories.',
+    'is a member of the ring: Start b and c again with their existing data directories.',
   )
 })

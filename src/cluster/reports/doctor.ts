@@ -277,7 +277,7 @@ function movementWaits(
   current: EncodedRecord,
   view: GossipView,
   ring: RingView,
-  { down, steps }: Away,
+  { down, steps, lacking }: Away,
 ): Finding[] {
   const { record } = current
   // Some run again without their disks: who waits for them is not helped by a start.
@@ -299,7 +299,9 @@ function movementWaits(
     // One that goes back already, or that a recovery began, is not cancelled: nobody is to try it. And whoever only waits for
     // another one is not what is in the way.
     const mayCancel =
-      move === undefined ? behind === undefined : preview(current, wish, view.self).kind === 'done'
+      move === undefined
+        ? behind === undefined && intent?.wish.kind !== 'cancel'
+        : preview(current, wish, view.self).kind === 'done'
     const isBack = move?.stage === 'back' && next !== undefined
     const code = move ? 'movement.waits' : 'intent.waits'
     const report = (advice: readonly (AdvisedStep | string)[]): Finding =>
@@ -307,7 +309,9 @@ function movementWaits(
     // It waits for no node, but for space in the record, which only an operator can free.
     if (missing.length === 0 && own.length > 0) return report(own)
     if (isBack) return report([next])
-    if (steps.length > 0 && !names.every((name) => startable.includes(name))) return report(steps)
+    // Without a quorum, a cancel would wait too.
+    const needsRecovery = lacking === 'voters' || !names.every((name) => startable.includes(name))
+    if (steps.length > 0 && needsRecovery) return report(steps)
     return report([goesOn, ...(mayCancel ? [cancelling(id)] : [])])
   })
 }

@@ -138,7 +138,7 @@ test('a key of another kind than the certificate is told of, and replaces no pai
   await keep(half)
   // Released agents started so.
   const started = await start()
-  await until(isSaid('The API answers nobody'))
+  await until(isSaid('cannot accept connections'))
   await keep(first)
   await until(isSaid('Reloaded'))
   await keep(half)
