@@ -4,6 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { RingAct, RingScenario } from '../../simulations/data/ring-scenario.js'
+import type { RevisionStory } from '../../simulations/data/draw-revisions.js'
 
 export type Story = (drawn: RingScenario) => boolean
 type Kind = (act: RingAct, drawn: RingScenario) => boolean
@@ -191,4 +192,9 @@ const refusesAtMost: Kind = (act, { nodes, founders }) => {
   const names = nodes.slice(0, founders).map(({ name }) => name)
   const isLong = act.kind === 'disk' && act.span >= 1500
   return isLong && act.nodes.filter((name) => names.includes(name)).length > founders / 2
+}
+
+/** An operator repeats or revises a request at another agent: see `draw-revisions.ts`. */
+export function revises(story: RevisionStory): Story {
+  return ({ name }) => name.startsWith(story.replaceAll(' ', '-'))
 }
