@@ -88,6 +88,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       expect(preview(current, wish, n1.hostId, isAway)).toEqual({
         kind: 'waits',
         reason: { code: 'wait.nodes-down', nodes: ['n5'] },
+        why: expect.stringContaining('n5'),
         ...advise(...recoverySteps(current.record, [n5.hostId])),
       })
       intend(world, n1, wish)
