@@ -406,8 +406,9 @@ export class Claims {
     for (const heard of [states, accepted, outranked]) heard.clear()
     attempt.phase = 'prepare'
     attempt.insists = insists
+    // This saves a round trip. A lease that `judge` has noted may be newer, so it is kept.
     const rival = attempt.rival?.holder.session
-    if (rival !== undefined && this.holders.isClosed(rival)) attempt.revoked = rival
+    if (rival !== undefined && this.holders.isClosed(rival)) attempt.revoked ??= rival
     attempt.ballot = ++this.top
     this.promised.delete(name)
     this.runAt(attempt, now + this.patience(attempt))

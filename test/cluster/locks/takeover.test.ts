@@ -84,3 +84,35 @@ test('a takeover from a dead holder needs one prepare after its lease is revoked
   const { token } = stage.granted(waiting, 2 * EXPIRY_MS)
   expect([...forcedBallots]).toEqual([token])
 })
+
+test('a waiter takes a lock over from a second holder that came and ended unseen', () => {
+  const stage = new Stage(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
+  const { world } = stage
+  const [first, second, waiter] = ['n4', 'n5', 'n6']
+  stage.granted(stage.ask(first, 'doc'))
+  const waiting = stage.ask(waiter, 'doc')
+  world.crash(stage.host(first))
+
+  // The waiter learns that the first lease is revoked, and is cut off before its takeover.
+  let isTakingOver = false
+  let prepares = 0
+  world.network.onSent = ({ from, bytes }) => {
+    const body = from.name === waiter ? readLockMessage(bytes)?.body : undefined
+    for (const request of body?.kind === 'asks' ? body.asks : [])
+      if (request.kind === 'prepare' && request.insists) prepares++
+    if (isTakingOver || prepares === 0) return
+    isTakingOver = true
+    stage.partition(['n1', 'n2', 'n3', second])
+  }
+  world.until(() => isTakingOver, 2 * EXPIRY_MS)
+
+  // The second holder restarts, which ends its lease while the register still names it.
+  stage.granted(stage.ask(second, 'doc'))
+  world.crash(stage.host(second))
+  world.start(stage.host(second))
+  stage.granted(stage.ask(second, 'other'), 5 * EXPIRY_MS)
+
+  stage.heal()
+  world.run(5 * EXPIRY_MS)
+  expect(stage.holds(waiting)).toBe(true)
+})
