@@ -26,9 +26,9 @@ function murmur(line) {
 async function record() {
   murmur('local up --detach --base-port 17946')
   try {
-    const session = [shown('status -r'), shown('local kill n3')]
+    const session = [shown('local kill n3')]
     await sleep(6000)
-    session.push(shown('explain n3'), shown('local restart n3'))
+    session.push(shown('status -r'), shown('explain n3'), shown('local restart n3'))
     return session.join('\n')
   } finally {
     murmur('local down')
@@ -63,7 +63,7 @@ function draw(text) {
     (colour, i) => `<circle cx="${MARGIN + i * 20}" cy="${BAR / 2 + 4}" r="6" fill="${colour}"/>`,
   )
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
-<title>A recorded session: five agents, one is killed, the others explain why they see it down, it comes back</title>
+<title>A terminal session: a node is killed, the others explain why it is down, and it restarts</title>
 <style>
   text { font: ${SIZE}px ui-monospace, 'DejaVu Sans Mono', Menlo, Consolas, monospace; fill: #d5dae3; white-space: pre }
   .ask { fill: #8fb7ff; font-weight: bold } .good { fill: #7fd88f } .bad { fill: #ff8b82 } .dim { fill: #8a93a5 }
@@ -84,7 +84,7 @@ function painted(line) {
     .replace(/^UN/, span('good', 'UN'))
     .replace(/^DN/, span('bad', 'DN'))
     .replace(/settled$/, span('good', 'settled'))
-    .replace(/ is down /, span('bad', ' is down '))
+    .replace(/ been down /, ` been ${span('bad', 'down')} `)
 }
 
 /** @param {string} kind @param {string} text */

@@ -192,9 +192,9 @@ function complaint(words: readonly string[]): string {
 /** Words after `murmur` that begin a sentence's rest or an option of the whole. */
 const PROSE = new Set(['--help'])
 
-test('the picture is there, and shows a session that happened', () => {
+test('docs/session.svg shows a crash, its explanation and a restart', () => {
   const picture = read('docs/session.svg')
-  for (const text of ['$ murmur explain n3', 'its process ended', 'is up again']) {
+  for (const text of ['$ murmur explain n3', 'its process exited', 'is up again']) {
     expect(picture).toContain(text)
   }
 })
