@@ -93,7 +93,7 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   const refused = await start('a', first).catch((error: unknown) => error)
   expect(refused).toMatchObject({ code: 'new.again', message: expect.stringContaining(old) })
   expect(refused).toMatchObject({
-    next: expect.stringContaining(`\`dataDir: ${old}\`, and without`),
+    next: expect.stringContaining(`\`dataDir: ${old}\` and without`),
   })
   expect(refused).toMatchObject({ next: expect.stringContaining('join: TOKEN') })
   expect(existsSync(data)).toBe(false)
