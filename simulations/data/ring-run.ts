@@ -155,7 +155,7 @@ export class RingRun {
           stir: () => this.promises.stir(host.name, () => this.flush(host)),
         }
         const expect = this.founders.has(options.hostId) ? scenario.founders : 0
-        const features = this.released.has(host.name) ? 1 : FEATURES
+        const features = this.released.has(host.name) ? 1 : this.features
         const { joinerTimeout = HASTY.joinerPatience, ephemeral = false } = scenario.policies ?? {}
         const timeouts = { ...HASTY, joinerPatience: joinerTimeout }
         return new DataNode(
@@ -332,6 +332,10 @@ export class RingRun {
     return { breaks: () => (this.isCalm ? undefined : outside), claims: this.checks.claims }
   }
 
+  private get features(): number {
+    return this.scenario.features ?? FEATURES
+  }
+
   /** Upgrades a node to the present build. */
   private exchange(name: string): void {
     const { world, checks } = this
@@ -346,13 +350,13 @@ export class RingRun {
   /** Raises the feature level of the ring, as an operator does after an upgrade. @returns whether that succeeded */
   private async upgrade(): Promise<boolean> {
     const { world, checks } = this
-    const isDone = (): boolean => (checks.newest?.features ?? FEATURES) >= FEATURES
+    const isDone = (): boolean => (checks.newest?.features ?? this.features) >= this.features
     for (let i = 0; i < UPGRADES && !isDone(); i++) {
       // A member that is gone would hold the upgrade up, because it may have an older build.
       await this.tidyUp()
       const [host] = world.live.filter(({ node }) => node?.record !== undefined)
       if (host !== undefined)
-        world.tell(host, { kind: 'intend', wish: { kind: 'upgrade', features: FEATURES } })
+        world.tell(host, { kind: 'intend', wish: { kind: 'upgrade', features: this.features } })
       await world.flowUntil(isDone, ROUND, 250)
     }
     return isDone()

@@ -129,6 +129,11 @@ export interface RingScenario {
   readonly engine?: EngineLimits
   readonly past?: Past
   readonly policies?: Policies
+  /**
+   * The highest feature level of the nodes; by default the current one. The level is part of every
+   * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same run.
+   */
+  readonly features?: number
   /** In order of time. */
   readonly steps: readonly RingStep[]
   readonly trouble: Millis
