@@ -150,14 +150,15 @@ describe.each(sample(ENVIRONMENTS, ENVIRONMENTS.slice(0, 1)))('while %s', (_, en
     const scripts = REQUESTS.map((second) => inOrder(first, second))
     expect(findUnsafe(environment, scripts)).toEqual([])
   })
-
-  test.each(sample(REQUESTS, []).concat(localWrite('dc1')))(
-    'a LOCAL_QUORUM write to a deleted row is safe concurrently with %j',
-    (other) => {
-      expect(findUnsafe(environment, [[[remove(1)], [localWrite(), other]]])).toEqual([])
-    },
-  )
 })
+
+test.each(sample(REQUESTS, []).concat(localWrite('dc1')))(
+  'a LOCAL_QUORUM write to a deleted row that dc2 loses is safe concurrently with %j',
+  (other) => {
+    const script = [[remove(1)], [localWrite(), other]]
+    expect(findUnsafe({ topology: STABLE, corrupts: ['n3'] }, [script])).toEqual([])
+  },
+)
 
 if (soaking)
   test.each(REQUESTS)(
