@@ -50,6 +50,8 @@ const config = {
     'socket.io-adapter',
   ],
   ignoreBinaries: [
+    'spin',
+    'gcc',
     'prlimit',
     'mkfifo',
     'nsenter',

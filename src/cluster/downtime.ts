@@ -8,9 +8,14 @@
  */
 import type { Millis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
-import { isGone, isPresent } from '../gossip/precedence.js'
-import type { Membership } from './peers.js'
+import { isGone, isPresent, type MemberState } from '../gossip/precedence.js'
 import { majority, memberOf, votersOf, type RingRecord } from './record/record.js'
+
+/** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
+interface MemberStates {
+  state(hostId: HostId): MemberState | undefined
+  member(hostId: HostId): { readonly since: Millis } | undefined
+}
 
 /** Shorter process pauses count as observed: they are frequent on a busy host, and hide little. */
 const MIN_PAUSE_MS: Millis = 5000
@@ -24,7 +29,7 @@ interface Gap {
 }
 
 export class Downtime {
-  private readonly members: Pick<Membership, 'member' | 'state'>
+  private readonly members: MemberStates
   private observedFrom: Millis
   private ringMembers: RingRecord['members'] | undefined
   /** In order of time, without overlaps; at most MAX_GAPS. */
@@ -39,7 +44,7 @@ export class Downtime {
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
   constructor(
-    members: Pick<Membership, 'member' | 'state'>,
+    members: MemberStates,
     startedAt: Millis,
     expected: readonly HostId[],
   ) {
