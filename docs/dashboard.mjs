@@ -37,7 +37,7 @@ try {
   murmur('kv', 'put', 'shop', 'user:17', 'Ada Lovelace, London', '--api', 'n1')
   for (let i = 0; i < READS; i++) await (await fetch(`${PAGE}v1/kv/shop/user:${i}`)).text()
   murmur('local', 'kill', 'n5')
-  await draw('docs/dashboard.png', 1280, 1240)
+  await draw('docs/dashboard.png', 1280, 1208)
   await draw('docs/dashboard-phone.png', 390, 844)
 } finally {
   await browser.close()
