@@ -12,7 +12,8 @@
   }
   function at(list, index) {
     const value = list[index];
-    if (value === void 0) throw new Bug(`index ${index} of a list of ${list.length}`);
+    if (value === void 0)
+      throw new Bug(`index ${index} is out of bounds for length ${list.length}`);
     return value;
   }
   function known(value, what) {

@@ -9,7 +9,8 @@
   }
   function at(list, index) {
     const value = list[index];
-    if (value === void 0) throw new Bug(`index ${index} of a list of ${list.length}`);
+    if (value === void 0)
+      throw new Bug(`index ${index} is out of bounds for length ${list.length}`);
     return value;
   }
 
@@ -229,7 +230,7 @@
         return `the ${typeof value} ${value}`;
       case "object":
         if (value === null) return "null";
-        return "then" in value ? "a promise: await it" : "an object";
+        return "then" in value ? "a promise (missing await?)" : "an object";
       default:
         return `a ${typeof value}`;
     }
@@ -266,17 +267,37 @@
 
   // src/base/settings.ts
   function settle(declarations, given) {
-    const problems = [];
-    for (const key of Object.keys(given)) {
-      if (!Object.hasOwn(declarations, key)) problems.push(unknownSetting(declarations, key));
-    }
+    const problems = Object.keys(given).filter((name) => findKey(declarations, name) === void 0).map((name) => unknownSetting(declarations, name));
     const values = {};
     for (const [key, setting] of Object.entries(declarations)) {
-      const read = given[key] === void 0 ? { value: setting.default } : readValue(setting, given[key]);
-      if (read.problem !== void 0) problems.push({ setting: key, says: `${key}: ${read.problem}` });
-      values[key] = read.value;
+      values[key] = setting.default;
+      let validName;
+      for (const name of acceptedNames(key, setting)) {
+        if (given[name] === void 0) continue;
+        const read = readValue(setting, given[name]);
+        const conflicts = validName !== void 0 && JSON.stringify(read.value) !== JSON.stringify(values[key]);
+        const problem = read.problem ?? (conflicts ? conflictWith(validName ?? key) : void 0);
+        if (problem === void 0) [values[key], validName] = [read.value, name];
+        else problems.push({ setting: name, says: `${name}: ${problem}` });
+      }
     }
     return { values, problems };
+  }
+  function conflictWith(documented) {
+    return `is a deprecated alias of ${documented}, which is set to a different value; remove one`;
+  }
+  function documentedName(key, { name }) {
+    return name ?? key;
+  }
+  function acceptedNames(key, { name }) {
+    return name === void 0 ? [key] : [name, key];
+  }
+  function documentedNames(declarations) {
+    return Object.entries(declarations).map(([key, setting]) => documentedName(key, setting));
+  }
+  function findKey(declarations, name) {
+    if (Object.hasOwn(declarations, name)) return name;
+    return Object.keys(declarations).find((key) => declarations[key]?.name === name);
   }
   function validRange(setting) {
     switch (setting.kind) {
@@ -314,7 +335,7 @@
     const value = typeof given === "string" && given.trim() !== "" ? Number(given) : given;
     if (typeof value !== "number" || !Number.isFinite(value)) return refuse(setting, given);
     if (setting.fraction !== true && !Number.isInteger(value))
-      return refuse(setting, given, ", as a whole number");
+      return refuse(setting, given, ", as an integer");
     return value < setting.min || value > setting.max ? refuse(setting, given) : { value };
   }
   function readText(setting, given) {
@@ -337,8 +358,8 @@
     return parts.filter((part) => part !== "");
   }
   function refuse(setting, given, more = "") {
-    const what = given === null ? "it has no value" : `${quoted(given)} is not valid`;
-    const problem = `${what}, give ${validRange(setting)}${more}`;
+    const what = given === null ? "has no value" : `${quoted(given)} is not valid`;
+    const problem = `${what}; expected ${validRange(setting)}${more}`;
     return { value: setting.default, problem };
   }
   function quoted(given) {
@@ -351,9 +372,13 @@
     }
   }
   function unknownSetting(declarations, key) {
-    const near = nearest(key, Object.keys(declarations));
+    const near = suggestName(declarations, key);
     const hint = near === void 0 ? "" : `, did you mean ${near}?`;
-    return { setting: key, says: `${key}: there is no such setting${hint}` };
+    return { setting: key, says: `${key}: unknown setting${hint}` };
+  }
+  function suggestName(declarations, mistyped) {
+    const near = nearest(mistyped, [...documentedNames(declarations), ...Object.keys(declarations)]);
+    return near === void 0 ? void 0 : declarations[near]?.name ?? near;
   }
   function isTextList(value) {
     return Array.isArray(value) && value.every((part) => typeof part === "string");
