@@ -30,7 +30,7 @@ export function openOwnData(
   const sight = new StoreSight(node, hostId, dc)
   let command: (command: NodeCommand) => void = () => undefined
   let endReport = (): void => undefined
-  const store = new ExternalStore({
+  const store: ExternalStore = new ExternalStore({
     sight,
     command: (given) => command(given),
     pieces: () => repairer.pieces,
