@@ -112,7 +112,7 @@ test('what goes wrong is said, with the name of the copy', async () => {
   for (const wrong of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
     await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
   await expect(a.send(a.others[0] as never, bytesOf('x'))).rejects.toThrow('`hostId`')
-  await expect(a.sendAll(bytesOf('x'), { wait: NaN })).rejects.toThrow('NaN is no time')
+  await expect(a.sendAll(bytesOf('x'), { wait: NaN })).rejects.toThrow(/^wait .*NaN/)
   expect(() => agent.channel('news')).toThrow(expect.objectContaining({ code: 'channel.twice' }))
   expect(() => agent.channel('')).toThrow(expect.objectContaining({ code: 'channel.name' }))
   // The sender is the last to know.

@@ -71,7 +71,9 @@ test('names have their tags, and both lists of instances the same order', async 
 
 test('what is not here is refused by name, and other requests are left to others', async () => {
   await expect(ask('GET', '/v1/catalog/service/web?filter=x')).rejects.toThrow('parameter filter')
-  await expect(ask('GET', '/v1/health/node/n1')).rejects.toThrow('not GET /v1/health/node/n1')
+  await expect(ask('GET', '/v1/health/node/n1')).rejects.toThrow(
+    'Not supported: GET /v1/health/node/n1',
+  )
   expect(await ask('GET', '/v1/kv/a')).toBeUndefined()
 })
 

@@ -186,7 +186,7 @@ test('rows that lie in the data directory are not forgotten', async () => {
   await keeper.stop('now')
   await expect(runAgent(configurationOf(own))).rejects.toMatchObject({
     code: 'data.forgotten',
-    next: expect.stringMatching(/^Start it with `kv`; .* away\.$/),
+    next: expect.stringMatching(/`kv`.*\/n1\/rows/),
   })
 })
 
