@@ -57,7 +57,7 @@ const likeTheShipped: Check<Promise<Verdict>> = {
       return { subject, end: () => subject.close() }
     }
     // A log in memory has nothing to open again.
-    return keepsContract(make, seed, (name) => !name.includes('reopening'))
+    return keepsContract(make, seed, (name) => !name.includes('reopened'))
   },
 }
 
