@@ -96,24 +96,40 @@ function embedCommit() {
   replace(path, `${definition}\n${readFileSync(path, 'utf8')}`)
 }
 
-/** An editor shows for each setting what its declaration says: a type has comments, and no values. */
+/**
+ * Adds each setting's description and default to the declaration files, where an editor finds them.
+ * In the source they are values, which types do not carry.
+ */
 async function documentSettings() {
-  const path = join(dist, 'agent/configuration/settings.d.ts')
-  /** @type {{ agentSettings: Record<string, { why: string, default: unknown, unit?: string }> }} */
-  const { agentSettings } = await import(
-    pathToFileURL(join(dist, 'agent/configuration/settings.js')).href
-  )
-  const text = readFileSync(path, 'utf8').replace(
+  const folder = join(dist, 'agent/configuration')
+  /** @typedef {{ name?: string, why: string, default: unknown, unit?: string }} Setting */
+  /** @type {{ agentSettings: Record<string, Setting> }} */
+  const { agentSettings } = await import(pathToFileURL(join(folder, 'settings.js')).href)
+  const formatComment = (/** @type {Setting} */ { why, default: value, unit = '' }) =>
+    `    /** ${why} Default: ${String(value) === '' ? 'none' : `${String(value)} ${unit}`.trim()}. */\n`
+
+  const tablePath = join(folder, 'settings.d.ts')
+  const table = readFileSync(tablePath, 'utf8').replace(
     /^ {4}(?:readonly )?(\w+): \{$/gm,
     (line, /** @type {string} */ key) => {
       const setting = agentSettings[key]
-      if (setting === undefined) return line
-      const { why, default: usual, unit = '' } = setting
-      const standing = String(usual) === '' ? 'none' : `${String(usual)} ${unit}`.trim()
-      return `    /** ${why} Default: ${standing}. */\n${line}`
+      return setting === undefined ? line : formatComment(setting) + line
     },
   )
-  replace(path, text)
+  replace(tablePath, table)
+
+  const aliases = Object.entries(agentSettings)
+    .filter(([, { name }]) => name !== undefined)
+    .map(
+      ([key, setting]) =>
+        `${formatComment(setting)}    ${String(setting.name)}: Table['${key}'];\n`,
+    )
+  const aliasPath = join(folder, 'agent-settings.d.ts')
+  const expanded = `type StandardNames = {\n${aliases.join('')}};`
+  replace(
+    aliasPath,
+    readFileSync(aliasPath, 'utf8').replace(/^type StandardNames = .*?^\};/ms, () => expanded),
+  )
 }
 
 /**

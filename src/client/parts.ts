@@ -26,6 +26,8 @@ export const steps = v.optional(
       says: v.string(),
       /** `says` with its commands and settings as values, if it contains any. */
       saysParts: v.optional(v.pipe(v.array(messagePart), v.readonly())),
+      /** The instruction of a manual step. */
+      how: v.optional(v.string()),
       /** The words of a command, where it is one. */
       argv: v.optional(v.array(v.string())),
     }),

@@ -150,6 +150,8 @@ describe('the package', () => {
 
   test('has the command, with all that an agent needs', async () => {
     const flags = ['--bind', '127.0.0.1:0', '--api', '127.0.0.1:0', '--kv', '--expect', '1']
+    // The README's sample has already bootstrapped a ring in the default data directory.
+    flags.push('--data-dir', 'command')
     const args = [join(installed, 'dist/murmur.js'), 'agent', ...flags, '--log-format', 'json']
     const agent = spawn(process.execPath, args, { cwd: project })
     let said = ''

@@ -29,9 +29,13 @@ type ValueOf<S extends Setting, Text> = S extends NumberSetting
  * when it runs.
  */
 export type AgentSettings<Text extends string = never> = {
-  readonly [Key in keyof Table as Key | DocumentedName<Key, Table[Key]>]?:
-    ValueOf<Table[Key], Text> | undefined
+  readonly [Key in keyof TableWithAliases]?: ValueOf<TableWithAliases[Key], Text> | undefined
 }
+
+/** The build expands this type in the declaration file, so that each name has a doc comment. */
+type StandardNames = { [Key in keyof Table as DocumentedName<Key, Table[Key]>]: Table[Key] }
+
+type TableWithAliases = Table & StandardNames
 
 type Table = typeof agentSettings
 

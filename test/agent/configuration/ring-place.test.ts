@@ -68,7 +68,7 @@ test('a member does not start with what was changed, and is told the way out', a
   await found()
   for (const [changed, says] of [
     [{ dc: 'dc2' }, /with `dc: dc1`, .* `dc: dc2`/],
-    [{ rack: 'r 9', tokens: 4 }, /rack1` `tokens: 16`, .* `rack: 'r 9'` `tokens: 4`/],
+    [{ rack: 'r 9', tokens: 4 }, /rack1` `tokens: 16`, .* `rack: "r 9"` `tokens: 4`/],
   ] as const) {
     const error: unknown = await start(changed).catch((thrown: unknown) => thrown)
     expect(error).toMatchObject({
@@ -85,9 +85,12 @@ test('one that disagreed at its upgrade goes on as the ring has it, and is named
   await forget()
   for (let starts = 0; starts < 2; starts++) {
     expect(statusOf(await start({ dc: 'dc2' })).nodes).toMatchObject([{ name: 'a', dc: 'dc1' }])
-    const what = 'a was started with --dc dc2; the ring has it with --dc dc1, and uses these values'
+    const evidence = {
+      node: 'a',
+      mismatches: [{ setting: 'dc', configured: 'dc2', inRing: 'dc1' }],
+    }
     expect(await findings()).toContainEqual(
-      expect.objectContaining({ code: 'settings.differ', what }),
+      expect.objectContaining({ code: 'settings.differ', evidence }),
     )
     await stop()
   }
