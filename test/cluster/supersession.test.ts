@@ -82,6 +82,19 @@ test.each([
     expect(judge(recreated, request('n1', ring, stamp, wish))).toBe('request.superseded')
 })
 
+test('a repeated drop spares a keyspace that another agent recreated, whatever the clocks say', () => {
+  const dropped = decide(ring, request('n1', ring, 1000, drop))
+  const recreated = decide(dropped, request('n2', dropped, 11, create))
+  for (const wish of [drop, alter(2)])
+    expect(judge(recreated, request('n1', ring, 1001, wish))).toBe('request.superseded')
+})
+
+test('creating a keyspace that already exists does not supersede a pending replication change', () => {
+  const repeated = request('n2', ring, 2, create)
+  expect(judge(ring, repeated)).toBe('keyspace.exists')
+  expect(judge(decide(ring, repeated), request('n1', ring, 1, alter(4)))).toBe('alter.started')
+})
+
 test('requests that one agent has queued behind each other are all applied', () => {
   const queued = [drop, create, drop].map((wish, i) => request('n1', ring, i + 1, wish))
   expect(decide(ring, ...queued).record.keyspaces).toEqual([])

@@ -71,9 +71,13 @@ function findNewerKeyspace(
   if (born <= base) return undefined
   const subject = getSubject(wish)
   const history = unseen.filter((decision) => decision.subject === subject)
-  const isCreationKnown = history.some(({ kind, epoch }) => kind === 'create' && epoch === born)
-  const isDroppedElsewhere = history.some((it) => it.kind === 'drop' && it.agent !== hash(author))
-  return isCreationKnown && !isDroppedElsewhere ? undefined : born
+  const creation = history.find(({ kind, epoch }) => kind === 'create' && epoch === born)
+  if (creation === undefined) return born
+  // After a drop, the request may be meant for the dropped keyspace. Only the timestamps of a single
+  // agent can show that it is not.
+  const drops = history.filter(({ kind }) => kind === 'drop')
+  const isFromOneAgent = [...drops, creation].every(({ agent }) => agent === hash(author))
+  return drops.length === 0 || isFromOneAgent ? undefined : born
 }
 
 /** Whether a request asks for what a movement in progress already does. */
@@ -111,6 +115,8 @@ export function computeEffect(
 ): RequestEffect | undefined {
   if (outcome === 'refused' || !isByOperator(intent)) return undefined
   const { author, stamp, wish } = intent
+  // Applications create their keyspace at every start. That does not revise an operator's request.
+  if (outcome === 'void' && wish.kind === 'create') return undefined
   const cancelled = record.moves.find(({ id }) => wish.kind === 'cancel' && id === wish.move)
   const subject = cancelled === undefined ? getSubject(wish) : getChange(cancelled)
   if (subject === undefined) return undefined
