@@ -62,7 +62,7 @@ export class Transcript {
       onSent?.(sent)
       legend.learn(sent.from.name, sent.from)
       if (this.shown.during === null && isBroken()) return
-      const to = network.at(sent.to)?.name ?? 'nobody'
+      const to = network.at(sent.to)?.name ?? 'no node'
       this.keep({ at: sent.at, from: sent.from.name, to, via: sent.via, bytes: sent.bytes })
     }
   }

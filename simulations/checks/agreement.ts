@@ -74,11 +74,12 @@ function misbeliefs(table: Table, living: readonly Living[]): string[] {
     const other = expected.get(hostId)
     expected.delete(hostId)
     if (other === undefined) {
-      if (isPresent(state)) wrong.push(`holds ${name} ${state}, which does not live`)
-    } else if (state !== 'alive') wrong.push(`holds ${name} ${state}, which lives`)
-    else if (!sameFacts(table, row, other.table)) wrong.push(`has not the facts of ${name}`)
+      if (isPresent(state)) wrong.push(`holds ${name} ${state}, which is not running`)
+    } else if (state !== 'alive') wrong.push(`holds ${name} ${state}, which is running`)
+    else if (!sameFacts(table, row, other.table)) wrong.push(`lacks the metadata of ${name}`)
   }
-  for (const { host } of expected.values()) wrong.push(`does not know ${host.name}, which lives`)
+  for (const { host } of expected.values())
+    wrong.push(`does not know ${host.name}, which is running`)
   return wrong
 }
 

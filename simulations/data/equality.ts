@@ -77,7 +77,7 @@ export function unequal(
     const [first = null] = held
     if (held.some((value) => !areSame(value, first))) found.add(`the replicas of ${name} differ`)
     else if (first !== null && settled(first, time + AHEAD) !== first)
-      found.add(`the mark of ${name} is left`)
+      found.add(`the tombstone of ${name} remains`)
   }
   return [...found]
 }

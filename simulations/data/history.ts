@@ -1,6 +1,6 @@
 /**
  * Checks the answers to clients. A read must return the newest write that was acknowledged or read before it began, or a
- * later one, if the two consistency levels overlap, and nothing that nobody wrote. Stored versions are compared as bytes,
+ * later one, if the two consistency levels overlap, and nothing that no client wrote. Stored versions are compared as bytes,
  * whose order is that of their stamps.
  */
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -133,7 +133,7 @@ export class History {
     const written = this.written.get(key) ?? []
     const isKnown = written.some((write) => isOf(write, got)) || isNothing(got)
     const isEnd = (write: Write): boolean => isEndOf(write, got) && this.isDeleted(key, got)
-    return isKnown || written.some(isEnd) ? undefined : `a row of ${key} that nobody wrote`
+    return isKnown || written.some(isEnd) ? undefined : `a row of ${key} that no client wrote`
   }
 
   /**

@@ -51,7 +51,7 @@ export class KnownMisses {
   problems(record: RingRecord, disks: RunningDisks): string[] {
     const told = new Set(disks.live.flatMap((hostId) => disks.rowsOf(hostId).notes.told))
     const isUnknown = (id: HostId): boolean => !told.has(id)
-    return this.lacking(record, disks, isUnknown).map((what) => `${what}, and nobody says so`)
+    return this.lacking(record, disks, isUnknown).map((what) => `${what}, and no node reports it`)
   }
 
   /** Replicas that still lack writes although a majority of the replicas of these rows is there. */

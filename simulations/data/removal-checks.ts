@@ -108,16 +108,21 @@ export class RemovalChecks {
     const agreed = voters.flatMap(({ hostId }) => by.get(hostId) ?? []).sort((a, b) => a - b)
     const at = agreed[majority(voters.length) - 1]
     if (at === undefined)
-      return [`${names} given up by ${agreed.length} of ${voters.length} voters that heard nothing`]
+      return [
+        `${names} removed, but only ${agreed.length} of ${voters.length} voters saw no sign of life`,
+      ]
     const known = new Set([...parent.record.moves, ...parent.record.settled].map(({ id }) => id))
     const intents = [...record.moves, ...record.settled].flatMap(({ id }) =>
       known.has(id) ? [] : (this.asked.get(id) ?? []),
     )
     return intents.flatMap(({ intent, overAt }) => {
       if (!givenUpBy(intent.wish).some((hostId) => gone.includes(hostId))) return []
-      if (isCancelled(intent, parent.record)) return [`${names} given up though it was cancelled`]
+      if (isCancelled(intent, parent.record))
+        return [`${names} removed although the request was cancelled`]
       if (overAt === null || at <= overAt + TOLD) return []
-      return [`${names} given up ${Math.round(at - overAt)} ms after there was no reason left`]
+      return [
+        `${names} removed ${Math.round(at - overAt)} ms after the reason for removal had ended`,
+      ]
     })
   }
 

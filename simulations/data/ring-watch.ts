@@ -173,7 +173,7 @@ export class RingWatch {
     ]
     const due = this.due(parent, record)
     if (unasked.length <= news.length + cancelled.length + due.length) return []
-    return [`nobody asked for some of ${unasked.join(', ')} of epoch ${record.epoch}`]
+    return [`no node requested some of ${unasked.join(', ')} of epoch ${record.epoch}`]
   }
 
   /** What the policies of the ring ask for. */

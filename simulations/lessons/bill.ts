@@ -17,7 +17,7 @@ const options = {
     default: 1000,
     min: 100,
     max: 10_000,
-    why: 'between two heartbeats or probes of a toy',
+    why: 'interval between heartbeats or probes of the toy protocols',
   },
   seed,
 } as const
@@ -35,7 +35,7 @@ type Way = readonly [name: string, key: string, bill: (nodes: number) => Bill]
 
 export const bill = lesson(
   'bill',
-  'what knowing who is there costs the busiest node',
+  'the network cost of membership on the busiest node',
   options,
   ({ period, seed }) => {
     const swim = { period, timeout: period * 0.3, relays: 3, suspicion: 5 * period }
@@ -58,13 +58,13 @@ export const bill = lesson(
     return {
       text: [
         wrapped(
-          'The busiest node, settled, nobody joins or dies. ' +
-            'Headers of 42 bytes a packet are counted.',
+          'The busiest node of a stable cluster: no joins, no failures. ' +
+            'Headers of 42 bytes per packet are counted.',
         ),
         '',
-        'Packets sent a second:',
+        'Packets sent per second:',
         table([head, ...rows(({ packets }) => fixed(packets))]),
-        'Bytes sent a second:',
+        'Bytes sent per second:',
         table([head, ...rows(({ bytes }) => fixed(bytes, 0))]),
       ].join('\n'),
       measures: Object.fromEntries(
@@ -82,10 +82,10 @@ export const bill = lesson(
 
 function drawn(ways: readonly Way[], bills: readonly (readonly Bill[])[]): string {
   return plot({
-    title: 'Bytes a second that the busiest node sends, by the size of the cluster',
+    title: 'Bytes per second that the busiest node sends, by cluster size',
     x: { label: 'nodes', from: 4, to: 64, ticks: SIZES, log: true },
     y: {
-      label: 'bytes a second',
+      label: 'bytes per second',
       from: 32,
       to: 8192,
       ticks: [32, 128, 512, 2048, 8192],

@@ -15,7 +15,7 @@ const options = {
     default: 10_000,
     min: 100,
     max: 30_000,
-    why: 'how often a store tells the driver its load',
+    why: 'interval at which a store reports its load to the driver',
   },
   seed,
 } as const
@@ -33,7 +33,7 @@ const DRIVER = addressOf(0)
 const FIRST_WAIT = 1
 /** How many stores the second driver waits for. */
 const WAITS = [0, 0.5, 1] as const
-const NAMES = ['nobody', 'half of them', 'all'] as const
+const NAMES = ['none', 'half of them', 'all'] as const
 
 interface Driven {
   /** Ranges moved until each second. */
@@ -47,7 +47,7 @@ interface Driven {
 
 export const driver = lesson(
   'driver',
-  'what one driver moves, and what the next one moves that knows nothing yet',
+  'the ranges that a driver moves, and those that its successor moves with incomplete load reports',
   options,
   ({ stores, news, seed }) => {
     const runs = WAITS.map((wait) => driven({ stores, news, seed }, wait))
@@ -62,8 +62,8 @@ export const driver = lesson(
       text: page(
         [
           `${stores} stores with ${LOAD} ranges each but the last, which is empty;`,
-          `each tells the driver its load every ${news / 1000} s. The driver dies after ${DEATH / 1000} s,`,
-          `and ${ELECTION / 1000} s later the next one begins.`,
+          `each reports its load every ${news / 1000} s. The driver dies after ${DEATH / 1000} s,`,
+          `and ${ELECTION / 1000} s later its successor starts.`,
         ],
         [['the next one waits for', 'moves before', 'after', 'no decisions for'], ...rows],
         `Moves that were needed: ${fixed(fair, 0)} before, and none after.`,

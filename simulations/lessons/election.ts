@@ -21,7 +21,7 @@ const options = {
     default: 150,
     min: 20,
     max: 5000,
-    why: 'how long a follower waits for its leader at least',
+    why: 'minimum election timeout',
   },
   delay: {
     kind: 'number',
@@ -29,7 +29,7 @@ const options = {
     default: 15,
     min: 1,
     max: 200,
-    why: 'longest time of a message on its way; the shortest is a third of it',
+    why: 'maximum message delay; the minimum is a third of it',
   },
   trials: {
     kind: 'number',
@@ -37,7 +37,7 @@ const options = {
     default: 60,
     min: 5,
     max: 500,
-    why: 'leaders that die, for each row',
+    why: 'leader failures per row',
   },
   seed,
 } as const
@@ -56,7 +56,7 @@ interface Trial {
 
 export const election = lesson(
   'election',
-  'how long a cluster is without a leader, by the chance in its time-outs',
+  'how long a cluster is without a leader, by the randomness of its election timeouts',
   options,
   (chosen) => {
     const all = SPREADS.map((spread) => trialsOf(chosen, spread))
@@ -151,7 +151,7 @@ function leaders<T extends { readonly event: { readonly kind: string } }>(told: 
 
 function drawn(all: readonly (readonly Trial[])[]): string {
   return plot({
-    title: 'Share of elections that were over within a time, for five amounts of chance',
+    title: 'Share of elections that were over within a time, for five amounts of timeout jitter',
     x: {
       label: 'milliseconds since the leader died',
       from: 0,
@@ -160,7 +160,7 @@ function drawn(all: readonly (readonly Trial[])[]): string {
     },
     y: { label: 'leader found, % of trials', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
     series: all.map((trials, i) => ({
-      name: `chance of ${at(SPREADS, i)} ms`,
+      name: `jitter of ${at(SPREADS, i)} ms`,
       as: 'steps' as const,
       points: shares(trials.map(({ time }) => time)),
     })),

@@ -13,7 +13,7 @@ const options = {
     default: 100,
     min: 2,
     max: 1000,
-    why: 'nodes, one of which knows something at the beginning',
+    why: 'number of nodes; one of them starts the rumor',
   },
   fanOut: {
     kind: 'number',
@@ -38,7 +38,7 @@ const options = {
     default: 0,
     min: 0,
     max: 100,
-    why: 'rounds in which a node tells it; 0 is for ever',
+    why: 'rounds for which a node pushes the rumor; 0 means no limit',
   },
   seed,
 } as const
@@ -73,7 +73,7 @@ export function spreading(
 
 export const epidemic = lesson(
   'epidemic',
-  'how a rumor spreads when it is told, asked for, or both',
+  'how a rumor spreads by push, pull, or both',
   options,
   ({ nodes, fanOut, loss, rounds, seed }) => {
     const world = { seed, loss }
@@ -91,7 +91,7 @@ export const epidemic = lesson(
           `${nodes} nodes, fan-out ${fanOut}, ${fixed(loss * 100, 0)} % lost,`,
           `told ${rounds === 0 ? 'for ever' : `for ${rounds} rounds`}. Times in rounds.`,
         ],
-        [['way', 'half know', 'all know', 'never', 'messages a node'], ...rows],
+        [['way', 'half know', 'all know', 'never', 'messages per node'], ...rows],
       ),
       measures: Object.fromEntries(
         runs.flatMap(({ learnt, messages }, i) => {
@@ -157,16 +157,13 @@ export const growth = lesson(
     ])
     return {
       text: page(
-        [
-          `Told and asked for, fan-out ${fanOut}, ${fixed(loss * 100, 0)} % lost,`,
-          `${RUNS} runs each.`,
-        ],
+        [`Push and pull, fan-out ${fanOut}, ${fixed(loss * 100, 0)} % lost,`, `${RUNS} runs each.`],
         [['nodes', 'rounds until all know', 'more'], ...rows],
       ),
       measures: Object.fromEntries(SIZES.map((nodes, i) => [`all${nodes}`, tenth(at(times, i))])),
       figure: plot({
         title:
-          'Rounds until all know, by the number of nodes: a straight line, sizes drawn by factors',
+          'Rounds until all know, by the number of nodes: a straight line on a logarithmic axis',
         x: { label: 'nodes', from: 10, to: 1000, ticks: SIZES, log: true },
         y: { label: 'rounds until all know', from: 0, to: 12, ticks: [0, 3, 6, 9, 12] },
         series: [

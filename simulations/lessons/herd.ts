@@ -14,7 +14,7 @@ const options = {
     default: 10_000,
     min: 100,
     max: 60_000,
-    why: 'how often a store tells its load',
+    why: 'interval at which a store reports its load',
   },
   slack: {
     kind: 'number',
@@ -23,7 +23,7 @@ const options = {
     min: 0,
     max: 1,
     fraction: true,
-    why: 'share above the mean that is still fine',
+    why: 'tolerated load above the mean, as a fraction',
   },
   seed,
 } as const
@@ -65,8 +65,8 @@ export const herd = lesson(
       text: page(
         [
           `${stores} stores with ${LOAD} ranges each but the last, which is empty;`,
-          `loads are told every ${news / 1000} s. A fair share is ${fixed(mean, 0)}.`,
-          'Peak: the most that the newcomer holds. Fullest: over the mean, at the end.',
+          `loads are reported every ${news / 1000} s. A fair share is ${fixed(mean, 0)}.`,
+          'Peak: the highest load of the new store. Fullest: over the mean, at the end.',
         ],
         [['gives to', 'peak', 'at 120 s', 'moves', 'fullest'], ...rows],
         `Moves that were needed: ${fixed(mean, 0)}.`,
@@ -101,10 +101,10 @@ function drawn(names: readonly string[], runs: readonly Filling[], mean: number)
   const most = Math.max(...runs.flatMap(({ newcomer }) => newcomer))
   const top = Math.ceil(most / 40) * 40
   return plot({
-    title: 'Ranges that the newcomer holds, second by second, for three ways of deciding',
+    title: 'Ranges on the new store, second by second, for three ways of deciding',
     x: { label: 'seconds', from: 0, to: 120, ticks: [0, 30, 60, 90, 120] },
     y: {
-      label: 'ranges of the newcomer',
+      label: 'ranges on the new store',
       from: 0,
       to: top,
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],

@@ -33,7 +33,7 @@ const options = {
     default: 25_000,
     min: 0,
     max: 60_000,
-    why: 'how long one node hears nothing, though it can still send',
+    why: 'how long one node receives nothing, though it can still send',
   },
   seed,
 } as const
@@ -136,9 +136,9 @@ function drawn(open: readonly Joined[], fenced: readonly Joined[]): string {
   const most = Math.max(...open.map(({ lost }) => lost))
   const top = Math.max(20, Math.ceil(most / 20) * 20)
   return plot({
-    title: 'Acknowledged writes that are lost, by the delay before the copy',
+    title: 'Acknowledged writes that are lost, by the delay before streaming',
     x: {
-      label: 'seconds from the announcement to the copy',
+      label: 'seconds from the announcement to streaming',
       from: 0,
       to: 30,
       ticks: [0, 5, 10, 20, 30],

@@ -51,7 +51,7 @@ export const seed = {
   default: 7,
   min: 0,
   max: 4294967295,
-  why: 'all chance comes from it: the same seed is the same run',
+  why: 'random seed: the same seed gives the same run',
 } as const
 
 /** The option for the size, in the lessons that fill an empty store. */
@@ -61,7 +61,7 @@ export const stores = {
   default: 10,
   min: 3,
   max: 50,
-  why: 'stores, the last of which begins empty',
+  why: 'number of stores; the last one starts empty',
 } as const
 
 /** A table as text. The first column is aligned left, and the others right. */

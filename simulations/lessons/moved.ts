@@ -31,7 +31,7 @@ const options = {
     default: 16,
     min: 1,
     max: 64,
-    why: 'places on the ring for each node',
+    why: 'tokens per node',
   },
   seed,
 } as const

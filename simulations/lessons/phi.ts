@@ -33,7 +33,7 @@ const options = {
     default: 2500,
     min: 0,
     max: 10_000,
-    why: 'how long the sender stands still after 20 s',
+    why: 'how long the sender pauses after 20 s',
   },
   threshold: {
     kind: 'number',
@@ -42,7 +42,7 @@ const options = {
     min: 0.5,
     max: 20,
     fraction: true,
-    why: 'phi at which somebody acts',
+    why: 'phi threshold',
   },
   floor: {
     kind: 'number',
@@ -50,7 +50,7 @@ const options = {
     default: 100,
     min: 1,
     max: 2000,
-    why: 'smallest standard deviation that is believed',
+    why: 'minimum standard deviation',
   },
   allowed: {
     kind: 'number',
@@ -58,7 +58,7 @@ const options = {
     default: 0,
     min: 0,
     max: 5000,
-    why: 'silence beyond the mean that is acceptable in any case',
+    why: 'acceptable pause beyond the mean interval',
   },
   seed,
 } as const
@@ -125,7 +125,7 @@ const RUNS = 20
 
 export const phi = lesson(
   'phi',
-  'what phi says while heartbeats come late, get lost, pause and end',
+  'how phi changes while heartbeats come late, get lost, pause and end',
   options,
   (stream) => {
     const shown = phiCurve(stream)

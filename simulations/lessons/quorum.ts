@@ -13,7 +13,7 @@ const options = {
     default: 3,
     min: 2,
     max: 7,
-    why: 'copies of the value',
+    why: 'replication factor',
   },
   slow: {
     kind: 'number',

@@ -23,7 +23,7 @@ const options = {
     default: 3,
     min: 1,
     max: 3,
-    why: 'racks that they stand in, in turn',
+    why: 'number of racks; nodes are assigned round-robin',
   },
   tokens: {
     kind: 'number',
@@ -31,7 +31,7 @@ const options = {
     default: 1,
     min: 1,
     max: 16,
-    why: 'places on the ring for each node',
+    why: 'tokens per node',
   },
   copies: {
     kind: 'number',
@@ -39,7 +39,7 @@ const options = {
     default: 3,
     min: 1,
     max: 3,
-    why: 'copies of every key',
+    why: 'replication factor',
   },
   seed,
 } as const
@@ -54,7 +54,7 @@ interface Spot extends Place {
 
 export const ring = lesson(
   'ring',
-  'whose arc of a small ring a key falls on, and who keeps its copies',
+  'the token range and the replicas of a key on a small ring',
   options,
   ({ nodes, racks, tokens, copies, seed }) => {
     const drawn = grown(nodes, racks, tokens, seed)
@@ -71,7 +71,7 @@ export const ring = lesson(
       text: page(
         [
           `${nodes} nodes in ${racks} racks, ${tokens} ${tokens === 1 ? 'token' : 'tokens'} each,`,
-          `${copies} copies. A place is a share of the circle, clockwise from the top.`,
+          `${copies} replicas. A place is a share of the circle, clockwise from the top.`,
         ],
         [
           ['key', 'its place', 'kept by'],

@@ -25,7 +25,7 @@ const options = {
     default: 1,
     min: 1,
     max: 3,
-    why: 'copies of every key; what counts is then what a node holds, copies included',
+    why: 'replication factor; the load of a node includes its replicas',
   },
   rings: {
     kind: 'number',
@@ -39,7 +39,7 @@ const options = {
 } as const
 
 const COUNTS = [1, 2, 4, 8, 16, 32, 64, 128, 256]
-/** The most tokens a node that are chosen. That takes long for more, and gains hardly anything. */
+/** The most tokens per node that are chosen. That takes long for more, and gains hardly anything. */
 const MOST_CHOSEN = 16
 
 /** Gives a node that joins its tokens. */
@@ -63,7 +63,7 @@ const byChance: Choice = (ring, joiner, tokens, purpose) =>
 
 export const spread = lesson(
   'spread',
-  'how evenly tokens share a ring out',
+  'how evenly tokens divide a ring',
   options,
   ({ nodes, copies, rings, seed }) => {
     const chosen: Choice = (ring, joiner, tokens, purpose) =>
@@ -80,9 +80,9 @@ export const spread = lesson(
       i < list.length ? fixed(at(list, i), 2) : ''
     return {
       text: page(
-        [`The fullest of ${nodes} nodes over the mean, ${rings} rings, copies: ${copies}.`],
+        [`The fullest of ${nodes} nodes over the mean, ${rings} rings, replicas: ${copies}.`],
         [
-          ['tokens a node', 'by chance', 'chosen'],
+          ['tokens per node', 'by chance', 'chosen'],
           ...COUNTS.map((count, i) => [count, cell(chance, i), cell(looked, i)]),
         ],
       ),
@@ -99,11 +99,11 @@ function drawn(nodes: number, chance: readonly number[], chosen: readonly number
   const points = (list: readonly number[]): (readonly [number, number])[] =>
     list.map((value, i) => [at(COUNTS, i), value] as const)
   return plot({
-    title: `The fullest of ${nodes} nodes over the mean, by tokens a node`,
-    x: { label: 'tokens a node', from: 1, to: 256, ticks: COUNTS, log: true },
+    title: `The fullest of ${nodes} nodes over the mean, by tokens per node`,
+    x: { label: 'tokens per node', from: 1, to: 256, ticks: COUNTS, log: true },
     y: { label: 'fullest node over the mean', from: 1, to: 4, ticks: [1, 1.5, 2, 2.5, 3, 3.5, 4] },
     series: [
-      { name: 'tokens by chance', points: points(chance) },
+      { name: 'random tokens', points: points(chance) },
       { name: 'tokens chosen', points: points(chosen) },
     ],
   })

@@ -13,7 +13,7 @@ const options = {
     default: 20,
     min: 4,
     max: 60,
-    why: 'nodes, each probing one other a second',
+    why: 'number of nodes; each probes one peer per second',
   },
   relays: {
     kind: 'number',
@@ -21,7 +21,7 @@ const options = {
     default: 3,
     min: 0,
     max: 10,
-    why: 'others that are asked to probe one that did not answer',
+    why: 'number of indirect probes',
   },
   suspicion: {
     kind: 'number',
@@ -29,7 +29,7 @@ const options = {
     default: 5000,
     min: 0,
     max: 30_000,
-    why: 'how long a suspect may defend itself',
+    why: 'suspicion timeout',
   },
   loss: {
     kind: 'number',
@@ -80,7 +80,7 @@ export const suspicion = lesson(
       text: page(
         [
           `${nodes} nodes, ${fixed(loss * 100, 0)} % of all messages lost,`,
-          'a minute in which all live; then one dies. Messages: a second and node.',
+          'one minute without failures; then one node dies. Messages: per second and node.',
         ],
         [['', 'false deaths', 'all know after', 'messages'], ...rows],
       ),
@@ -92,7 +92,7 @@ export const suspicion = lesson(
         ]),
       ),
       figure: plot({
-        title: 'Nodes called dead though they lived, in one minute, by the share of lost messages',
+        title: 'Live nodes declared dead in one minute, by the share of lost messages',
         x: { label: 'messages lost, %', from: 0, to: 20, ticks: [0, 5, 10, 15, 20] },
         y: { label: 'called dead, but alive', from: 0, to: 160, ticks: [0, 40, 80, 120, 160] },
         series: variants.map(([name, settings]) => ({

@@ -65,7 +65,7 @@ export const timeout = lesson(
           `${percent(loss)} lost, ${percent(slow)} late by up to 2 s.`,
         ],
         [['time-out', 'false alarms a minute', 'all know after, s'], ...rows],
-        `Messages a second, in all: ${nodes * (nodes - 1)}.`,
+        `Total messages per second: ${nodes * (nodes - 1)}.`,
       ),
       measures: {
         ...measuresOf('alarms', TIMEOUTS, (i) => Number(fixed(at(costs, i).falseAlarms, 2))),
@@ -112,7 +112,7 @@ function drawn(costs: readonly Cost[]): string {
   const most = Math.max(1, ...costs.map(({ falseAlarms }) => falseAlarms))
   const top = [5, 10, 20, 50, 100, 200, 500, 1000].find((each) => each >= most) ?? 5000
   return plot({
-    title: 'False alarms against the time until all know of a death, one dot for each time-out',
+    title: 'False alarms against the time until all know of a death, one dot per timeout',
     x: { label: 'seconds until all know of a death', from: 0, to: 9, ticks: [0, 2, 4, 6, 8] },
     y: {
       label: 'false alarms a minute',
@@ -122,7 +122,7 @@ function drawn(costs: readonly Cost[]): string {
     },
     series: [
       {
-        name: 'time-outs from 1.1 to 8 s',
+        name: 'timeouts from 1.1 to 8 s',
         as: 'dots',
         points: costs.map(({ all, falseAlarms }) => [all, falseAlarms] as const),
         // The words of 2.5 s would lie on those of 3 s.

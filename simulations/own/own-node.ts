@@ -88,9 +88,10 @@ export class OwnNode implements Machine<ScenarioOrder, SimulatedNews> {
 
   private heed(method: string, call: () => Effects): Effects {
     const effects: unknown = this.calling(method, call)
-    if (!Array.isArray(effects)) throw this.wrong(method, 'no list of effects')
+    if (!Array.isArray(effects)) throw this.wrong(method, 'a value that is not a list of effects')
     return effects.map((effect: unknown) => {
-      if (!isEffect(effect)) throw this.wrong(method, `${inShort(effect)}, which is no effect`)
+      if (!isEffect(effect))
+        throw this.wrong(method, `${inShort(effect)}, which is not a valid effect`)
       if (effect.kind !== 'event') return effect
       const { kind, member } = effect.event
       if (kind === 'up' || kind === 'down') this.believe(member, kind === 'up')

@@ -51,8 +51,11 @@ export function labelIn({ name, from }: Keyspace, held: EncodedRecord | undefine
  */
 export function keyspaceOf(ring: Ring, name: string, asked: string | undefined): KeyspaceRead {
   if (!NAME.test(name)) {
-    const rule = 'letters, digits and _, at most 48'
-    return { kind: 'refused', says: `${JSON.stringify(name)} is no name of a keyspace: ${rule}` }
+    const rule = 'use at most 48 letters, digits and underscores'
+    return {
+      kind: 'refused',
+      says: `${JSON.stringify(name)} is not a valid keyspace name: ${rule}`,
+    }
   }
   const dcs = [...new Set(ring.members.map(({ dc }) => dc))].sort()
   const replication = read(asked ?? String(DEFAULT_COPIES), dcs)
@@ -85,8 +88,9 @@ function readNetwork(text: string, dcs: readonly string[]): Replication | string
     if (factors.has(dc)) return `${dc} is named twice in the replication`
     if (!dcs.includes(dc)) {
       const near = nearest(dc, dcs)
-      const meant = near === undefined ? `there are ${dcs.join(', ')}` : `did you mean ${near}?`
-      return `no node is in the datacenter ${dc}: ${meant}`
+      const meant =
+        near === undefined ? `the datacenters are ${dcs.join(', ')}` : `did you mean ${near}?`
+      return `datacenter ${dc} has no nodes: ${meant}`
     }
     factors.set(dc, factor)
   }
@@ -94,5 +98,5 @@ function readNetwork(text: string, dcs: readonly string[]): Replication | string
 }
 
 function notCopies(text: string): string {
-  return `${JSON.stringify(text)} is no replication: give 3, dc1=3,dc2=2, or simple:3`
+  return `${JSON.stringify(text)} is not a valid replication: expected a value such as 3, dc1=3,dc2=2 or simple:3`
 }

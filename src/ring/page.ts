@@ -76,7 +76,7 @@ function flowTable({ flows, after }: Plan, sizes?: Sizes): string {
 function flowRow({ from, to, share, ranges }: Flow, copies: number, sizes?: Sizes): string {
   const bytes = sizes === undefined ? [] : [formatBytes(share * sizes.data)]
   const part = percent(share / Math.max(copies, 1))
-  return tableRow('td', [from?.id ?? 'nobody', to.id], [part, String(ranges), ...bytes])
+  return tableRow('td', [from?.id ?? 'none', to.id], [part, String(ranges), ...bytes])
 }
 
 function nodeTable(nodes: readonly NodePlan[]): string {

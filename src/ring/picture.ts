@@ -305,7 +305,7 @@ function flowRows({ flows: all, after }: Plan, top: number, colours: Colours): s
     const fill = (id = ''): { fill: string } => ({ fill: colours.get(id) ?? '#888' })
     return [
       box(LEFT + 26, y - 12, 14, 14, fill(from?.id)),
-      text(LEFT + 48, y, `${short(from?.id ?? 'nobody')} →`),
+      text(LEFT + 48, y, `${short(from?.id ?? 'none')} →`),
       box(BARS, y - 12, 14, 14, fill(to.id)),
       text(BARS + 22, y, short(to.id)),
       text(BARS + BAR + 10, y, percent(share / Math.max(after.width, 1)), { 'font-size': 12 }),

@@ -89,7 +89,7 @@ describe('three agents', () => {
     )
     const wrong = await cluster.ask('endpoints', 'ks', 'a', '--replication', 'dc9=1')
     expect(wrong.code).toBe(2)
-    expect(wrong.err).toContain('no node is in the datacenter dc9')
+    expect(wrong.err).toContain('datacenter dc9 has no nodes')
   })
 
   test('a second start says that they run', async () => {

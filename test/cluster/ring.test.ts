@@ -176,15 +176,15 @@ describe('a keyspace', () => {
   })
 
   test.each([
-    ['ks', 'dc3=1', 'no node is in the datacenter dc3: did you mean dc1?'],
-    ['ks', 'west=1', 'no node is in the datacenter west: there are dc1, dc2'],
-    ['ks', 'dc1=x', '"dc1=x" is no replication'],
+    ['ks', 'dc3=1', 'datacenter dc3 has no nodes: did you mean dc1?'],
+    ['ks', 'west=1', 'datacenter west has no nodes: the datacenters are dc1, dc2'],
+    ['ks', 'dc1=x', '"dc1=x" is not a valid replication'],
     ['ks', 'dc1=1,dc1=2', 'dc1 is named twice'],
-    ['ks', 'many', '"many" is no replication'],
-    ['ks', '', '"" is no replication'],
-    ['ks', 'simple:', '"simple:" is no replication'],
-    ['a b', '3', '"a b" is no name of a keyspace'],
-    ['', '3', '"" is no name of a keyspace'],
+    ['ks', 'many', '"many" is not a valid replication'],
+    ['ks', '', '"" is not a valid replication'],
+    ['ks', 'simple:', '"simple:" is not a valid replication'],
+    ['a b', '3', '"a b" is not a valid keyspace name'],
+    ['', '3', '"" is not a valid keyspace name'],
   ])('%j with the replication %j is refused', (name, asked, says) => {
     const read = keyspaceOf(knownRing(two).ring, name, asked)
     expect(read.kind === 'refused' && read.says).toContain(says)

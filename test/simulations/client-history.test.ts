@@ -25,12 +25,12 @@ test('a write that is stamped again is known until it is acknowledged, and no la
   expect([first, again, later].map(wrong)).toEqual([undefined, undefined, undefined])
   history.acknowledged('cart', 'QUORUM', by, again, first)
   expect([first, again].map(wrong)).toEqual([undefined, undefined])
-  expect(wrong(later)).toBe('a row of cart that nobody wrote')
+  expect(wrong(later)).toBe('a row of cart that no client wrote')
 })
 
 test("what another coordinator stamped, or another value, is nobody's", () => {
   const history = new History('shop', ['dc1'])
   history.tried('cart', version('milk', NOON))
   for (const strange of [version('milk', NOON + 10, 'n2'), version('eggs', NOON + 10)])
-    expect(history.wrong('cart', NOTHING, strange)).toBe('a row of cart that nobody wrote')
+    expect(history.wrong('cart', NOTHING, strange)).toBe('a row of cart that no client wrote')
 })

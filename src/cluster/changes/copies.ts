@@ -65,7 +65,7 @@ interface Due {
 }
 
 /** What the cleanup waits for last, in the words of status and doctor. */
-const GRACE = 'the grace period (dropGrace)'
+const GRACE = 'the grace period (cleanupDelay)'
 
 export class MovedRows {
   private readonly self: HostId

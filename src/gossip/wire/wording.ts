@@ -13,11 +13,11 @@ export interface Legend {
 }
 
 export function messageWords(message: Message, legend: Legend): string {
-  const asks = message.whoAreYou ? ', who are you?' : ''
+  const asks = message.whoAreYou ? ', identity requested' : ''
   const told = [
     ...(message.clusterName === '' ? [] : [`of cluster ${message.clusterName}`]),
     ...message.rumors.map((rumor) => rumorWords(rumor, legend)),
-    ...(message.buckets.length === 0 ? [] : [`the sums of ${message.buckets.length} buckets`]),
+    ...(message.buckets.length === 0 ? [] : [`checksums of ${message.buckets.length} buckets`]),
     ...(message.rows === null ? [] : [rowsWords(message.rows, legend)]),
     ...message.wants.map((want) => wantWords(want, legend)),
   ]
@@ -28,7 +28,7 @@ export function messageWords(message: Message, legend: Legend): string {
 function bodyWords(body: MessageBody, { tag, sequence }: Legend): string {
   switch (body.kind) {
     case 'ping': {
-      const whom = body.target === NOBODY ? 'whoever is there' : tag(body.target)
+      const whom = body.target === NOBODY ? 'any node' : tag(body.target)
       return `ping ${sequence(body.seq)} for ${whom}`
     }
     case 'ack':
@@ -38,7 +38,7 @@ function bodyWords(body: MessageBody, { tag, sequence }: Legend): string {
     case 'ping-req':
       return `ping-req ${sequence(body.seq)}: ping ${tag(body.target)}, nack after ${body.patience} ms`
     case 'relayed':
-      return `relayed ${sequence(body.seq)}: ${tag(body.target)} answers at ${body.incarnation}`
+      return `relayed ${sequence(body.seq)}: ${tag(body.target)} responded at incarnation ${body.incarnation}`
     case 'gossip':
       return 'gossip'
     case 'foreign':
@@ -53,31 +53,31 @@ function rumorWords(rumor: Rumor, legend: Legend): string {
     case 'introduction':
       return introductionWords(rumor)
     case 'fact': {
-      const value = rumor.value === null ? 'is gone' : `has ${rumor.value.length} bytes`
-      return `${legend.tag(rumor.about)}: fact ${rumor.key} ${value}, version ${rumor.version}`
+      const value = rumor.value === null ? 'is deleted' : `has ${rumor.value.length} bytes`
+      return `${legend.tag(rumor.about)}: metadata ${rumor.key} ${value}, version ${rumor.version}`
     }
     case 'version':
-      return `${legend.tag(rumor.about)}: facts up to version ${rumor.version} are to be had`
+      return `${legend.tag(rumor.about)}: metadata version ${rumor.version} is available`
   }
 }
 
 function claimWords({ about, state, incarnation, accusers }: Claim, legend: Legend): string {
   const by = accusers.map((accuser) => legend.tag(accuser.by))
-  const said = by.length === 0 ? '' : `, says ${by.join(' and ')}`
+  const said = by.length === 0 ? '' : `, reported by ${by.join(' and ')}`
   return `${legend.tag(about)} is ${state} at ${incarnation}${said}`
 }
 
 function introductionWords({ identity, state, incarnation }: MemberIntroduction): string {
   const { name, address, generation } = identity
   const how = isGone(state) ? state : `${state} at ${incarnation}`
-  return `meet ${name} of ${address}, generation ${generation}, ${how}`
+  return `member ${name} at ${address}, generation ${generation}, ${how}`
 }
 
 function rowsWords({ fold, told, rows }: RowsPart, { tag }: Legend): string {
   const whom = rows.map((row) => tag(row.about)).join(', ')
-  return `${told.length} of ${fold} buckets hold ${whom === '' ? 'nobody' : whom}`
+  return `${told.length} of ${fold} buckets contain ${whom === '' ? 'no members' : whom}`
 }
 
 function wantWords({ about, after }: Want, { tag }: Legend): string {
-  return `wants ${tag(about)}${after === 0 ? '' : `, facts after version ${after}`}`
+  return `requests ${tag(about)}${after === 0 ? '' : `, metadata after version ${after}`}`
 }

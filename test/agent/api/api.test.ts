@@ -670,9 +670,9 @@ describe('ring and endpoints', () => {
 
   test.each([
     ['/v1/ranges', 'keyspace.refused', /`keyspace`/],
-    ['/v1/ring?keyspace=k-s', 'keyspace.refused', /"k-s" is no name of a keyspace/],
+    ['/v1/ring?keyspace=k-s', 'keyspace.refused', /"k-s" is not a valid keyspace name/],
     ['/v1/ring?keyspace=ks&replication=dc3=1', 'keyspace.refused', /did you mean dc1\?$/],
-    ['/v1/status?keyspace=ks&replication=x', 'keyspace.refused', /is no replication/],
+    ['/v1/status?keyspace=ks&replication=x', 'keyspace.refused', /is not a valid replication/],
     ['/v1/status?replication=3', 'keyspace.refused', /`replication`/],
     ['/v1/endpoints?key=1', 'keyspace.refused', /`keyspace`/],
     ['/v1/endpoints?keyspace=ks', 'key.refused', /\bkey\b/],
