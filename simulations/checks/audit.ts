@@ -97,7 +97,7 @@ export class Audit implements Check {
       const there = told.get(hostId) ?? (settled && this.settled.has(name))
       if (isPresent(table.state(row)) === there) continue
       const said = there ? 'is there' : 'is not there'
-      this.context.report(host, `told that ${name} ${said}, and holds it ${table.state(row)}`)
+      this.context.report(host, `reported that ${name} ${said}, and holds it ${table.state(row)}`)
     }
   }
 }

@@ -61,7 +61,7 @@ export class Memory implements Check {
       if (life !== host.life || host.storing !== 'works') continue
       const row = node.table.rowOfHost(key.slice('member/'.length))
       if (row < 0 || !isGone(node.table.state(row)) || this.isBuried(host, key)) continue
-      this.context.report(host, `buried ${name} and did not store it`)
+      this.context.report(host, `has a tombstone of ${name} that it did not persist`)
     }
   }
 

@@ -65,7 +65,7 @@ export class Patience implements Check {
       (this.isAloneWith(host, now) && excuses.allow('two nodes cannot ask a third'))
     )
       return
-    const late = since === undefined ? 'without an accusation' : `${Math.round(now - since)} ms`
+    const late = since === undefined ? 'without a suspicion' : `${Math.round(now - since)} ms`
     this.context.report(host, `${inWords(after)} after ${late}`)
   }
 

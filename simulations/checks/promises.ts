@@ -39,7 +39,7 @@ export class Promises implements Check {
     if (identity === undefined) return
     const stored = this.generationOf(from)
     if (stored < identity.generation) {
-      this.context.report(from, `speaks as generation ${identity.generation}, stored is ${stored}`)
+      this.context.report(from, `sends as generation ${identity.generation}, stored is ${stored}`)
     }
   }
 
@@ -47,7 +47,7 @@ export class Promises implements Check {
     const { hostId, generation } = node.table.identity(SELF)
     const before = this.spoken.get(hostId)
     if (before !== undefined && before.life !== host.life && generation <= before.generation) {
-      this.context.report(host, `lives generation ${generation} again, after ${before.generation}`)
+      this.context.report(host, `uses generation ${generation} again, after ${before.generation}`)
     }
   }
 

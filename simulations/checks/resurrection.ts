@@ -41,6 +41,9 @@ export class Resurrection implements Check {
       !isRecalled ||
       !this.context.excuses.allow('a node with an earlier disk knows the dead as down')
     )
-      this.context.report(host, `${inWords(after)} rose from ${inWords(before)}, gone at ${grave}`)
+      this.context.report(
+        host,
+        `${inWords(after)} was resurrected from ${inWords(before)}, gone at ${grave}`,
+      )
   }
 }

@@ -36,6 +36,6 @@ export class SelfBelief implements Check {
     const instance = this.context.truth.at(from)
     const since = instance?.endedAt ?? at
     if (at - since <= this.silentAfter) return
-    this.context.report(from, `speaks, though it ended ${Math.round(at - since)} ms ago`)
+    this.context.report(from, `sends messages, though it stopped ${Math.round(at - since)} ms ago`)
   }
 }

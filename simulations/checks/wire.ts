@@ -37,6 +37,6 @@ export class WireCheck implements Check {
     const most = table.incarnation(SELF)
     if (message.incarnation >= least && message.incarnation <= most) return
     const own = `its own is ${most}`
-    this.context.report(from, `speaks with incarnation ${message.incarnation}, ${own}`)
+    this.context.report(from, `sends incarnation ${message.incarnation}, ${own}`)
   }
 }

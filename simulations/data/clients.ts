@@ -397,7 +397,7 @@ export class Clients {
       this.counter.broken(
         'undone',
         host,
-        `${key} is ${text}, which a client was told was not written`,
+        `${key} is ${text}, although that write was reported as not applied`,
       )
     const wrong = this.tokenOrder.wrong(key, before, text)
     if (wrong !== undefined) this.counter.broken('tokens', host, wrong)

@@ -43,7 +43,7 @@ export class KnownMisses {
       const places = placesOf(record, known(rowPlace(key), 'the place of a key'))
       return live
         .filter((id) => places !== undefined && keeps(places.reads, id) && rowsOf(id).isRotten(key))
-        .map((id) => `${name} is damaged at ${id} though it was read from all`)
+        .map((id) => `${name} is corrupt at ${id} though it was read from all`)
     })
   }
 

@@ -133,7 +133,7 @@ export class RingChecks implements ClientCounter, Replicas {
   foundEarlier(host: VirtualHost): void {
     this.counts['old rows told']++
     if (!this.rowsOf(host.hostId).isEarlier)
-      this.broken('old rows', host, 'its rows are called an earlier copy, and are its last')
+      this.broken('old rows', host, 'its rows are reported as stale, but are its latest')
   }
 
   /** A disk has damaged rows. */
@@ -398,7 +398,7 @@ export class RingChecks implements ClientCounter, Replicas {
     )
     for (const host of this.hosts())
       if (host.node !== undefined && left.has(host.hostId) && !this.released.has(host.hostId))
-        this.broken('liveness', host, 'has left the ring, and its agent is never told to end')
+        this.broken('liveness', host, 'has left the ring, but its agent is never asked to stop')
   }
 
   private promised(key: string): void {

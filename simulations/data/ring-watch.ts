@@ -212,7 +212,7 @@ export class RingWatch {
       .flatMap((move) =>
         footprintOf(parent.record, move)
           .targets.filter((hostId) => !this.hasCopied(hostId, move.id))
-          .map((hostId) => `${hostId} is read from before its copy is on its disk`),
+          .map((hostId) => `${hostId} is read from before the streamed rows are on its disk`),
       )
   }
 
@@ -329,7 +329,7 @@ function replicaProblems(before: RingRecord, after: RingRecord): string[] {
     return changed.flatMap(({ parties: { olds, news } }) =>
       news
         .filter(({ id }) => olds.every((member) => member.id !== id) && !copied.includes(id))
-        .map(({ id }) => `${id} is read from in ${name} without a copy`),
+        .map(({ id }) => `${id} is read from in ${name} without having streamed the range`),
     )
   })
 }

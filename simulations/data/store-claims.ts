@@ -57,7 +57,7 @@ export class StoreClaims {
       // The row may have been deleted since, and its tombstone dropped.
       const isGone = held === null && truth.history.mayBeGone(nameOf(key), value)
       if (isMeant && !isGone && !rows.knows(key, value) && isOlder(held, value))
-        truth.lied(`${hostId} lacks ${nameOf(key)} though it is called up to date`)
+        truth.lied(`${hostId} lacks ${nameOf(key)} though it is reported as up to date`)
     }
   }
 
@@ -70,7 +70,7 @@ export class StoreClaims {
     const stores = (places?.reads.members ?? []).map(({ id }) => this.truth.rowsOf(id))
     for (const { key, value } of stores.flatMap((rows) => rows.within(keyspace, range)))
       if (placeOf(value) <= promise && stores.some((rows) => isOlder(rows.get(key), value)))
-        this.truth.lied(`${nameOf(key)} differs where all replicas are called equal`)
+        this.truth.lied(`${nameOf(key)} differs although all replicas are reported as equal`)
   }
 }
 

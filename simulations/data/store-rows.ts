@@ -21,7 +21,7 @@ export function storeRows(
     await turn()
     if (rows.fills === 0) return act()
     refused()
-    throw new StorageError('full', 'There is no room for rows.', 'Make room.')
+    throw new StorageError('full', 'The disk is full.', 'Free some space.')
   }
   const put: KeyValueParts['versions']['put'] = (entry, origin) => {
     const taken = inTurn(() => rows.merge(entry, origin))

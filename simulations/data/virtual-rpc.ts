@@ -285,7 +285,7 @@ function leave(flow: Outflow): void {
 }
 
 function late(): RpcError {
-  return new RpcError('timeout', 'no answer came in time')
+  return new RpcError('timeout', 'the request timed out')
 }
 
 function refusalOf({ place = NONE, body = NONE }: Saying): RpcError {

@@ -78,7 +78,7 @@ export class VirtualStorage implements Storage {
     if (this.rows.fills > 0) {
       this.watch.count('rows refused')
       refused.set(this.rows, changes)
-      throw new StorageError('full', 'There is no room for rows.', 'Make room.')
+      throw new StorageError('full', 'The disk is full.', 'Free some space.')
     }
     if (changes.some(({ key }) => key.length > this.keyBytes))
       throw new StorageError('failed', 'A key is too long.', 'Write shorter keys.')
@@ -103,7 +103,7 @@ export class VirtualStorage implements Storage {
       if (this.turns.scan !== undefined) await this.turns.scan(batch.length)
       yield batch
     }
-    if (bad !== undefined) throw new DamagedRow(bad.key, 'A row is damaged.')
+    if (bad !== undefined) throw new DamagedRow(bad.key, 'A row is corrupt.')
   }
 
   async digest(span: Span): Promise<Digest> {
@@ -145,7 +145,7 @@ export class VirtualStorage implements Storage {
 
   /** @throws {DamagedRow} */
   private check(key: Uint8Array): void {
-    if (this.rows.isRotten(key)) throw new DamagedRow(key, 'A row is damaged.')
+    if (this.rows.isRotten(key)) throw new DamagedRow(key, 'A row is corrupt.')
   }
 }
 

@@ -73,7 +73,7 @@ export class Wishes {
   problems(record: RingRecord, hosts: Hosts): Complaint[] {
     const settings = [...this.settings].flatMap(([name, setting]) => {
       const { value, by } = setting
-      const what = `${name} is ${valueOf(record, name)}, and ${value} was asked last`
+      const what = `${name} is ${valueOf(record, name)}, and ${value} was requested last`
       return isOpen(record, name, setting) ? [{ host: by, what }] : []
     })
     const nodes = hosts.flatMap((host) => {

@@ -125,7 +125,7 @@ export class Callers {
   private granted({ claim, name, token }: Extract<LockEvent, { kind: 'lock.granted' }>): void {
     const caller = this.callers.get(claim)
     if (caller === undefined)
-      return this.checks.broken('claims', name, `token ${token} for a claim that was given up`)
+      return this.checks.broken('claims', name, `token ${token} for a cancelled lock request`)
     const { host } = caller
     const holding = { host: host.name, claim, name, token, isCommand: caller.isCommand }
     caller.holding = holding

@@ -310,7 +310,11 @@ class LockRun {
     // Where a voter notices only now that its disk is an old copy, no majority may be left.
     const isLost = this.isLost(world.committees.newest.voters)
     if (writers.refusals > 0 && !isLost && !isQuiet && from >= this.restsUntil)
-      checks.broken('texts', 'all', 'too few voters are said to answer, though a majority does')
+      checks.broken(
+        'texts',
+        'all',
+        'no quorum is reported, though a majority of the voters responds',
+      )
     const after = world.now - from
     if (served !== undefined) {
       this.listLocks()

@@ -74,7 +74,7 @@ export class TextChecks {
     if (made) this.follow(host, token, after, query)
     else this.refused.add(query)
     if (!made && [...this.followed.values()].includes(query))
-      this.broken(host, `change ${query} was made, and its writer told otherwise`)
+      this.broken(host, `change ${query} was applied, but reported as failed`)
   }
 
   private follow(host: string, token: number, before: number, change: number): void {

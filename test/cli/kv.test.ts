@@ -402,7 +402,7 @@ test('a fence that is empty, as from a variable that is not set, is named', asyn
       expect(await run(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], world)).toBe(0)
     },
   )
-  expect(world.err.text).toContain('--fence is empty')
+  expect(world.err.text).toContain('--fencing-token is empty')
 })
 
 test('rows of text and of bytes that take turns, as in a snapshot, go in a request for each', async () => {

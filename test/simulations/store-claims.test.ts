@@ -36,5 +36,5 @@ test('replicas are equal though one has been shown the token of a lock, and not 
   expect(lies).toEqual([])
   for (const rows of others) rows.merge(row(NOON - 1))
   say()
-  expect(lies).toContain('cart differs where all replicas are called equal')
+  expect(lies).toContain('cart differs although all replicas are reported as equal')
 })

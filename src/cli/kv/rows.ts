@@ -63,7 +63,7 @@ export async function printReplicas(
 }
 
 function conditionsIn({ level, seen, fence }: KvOptions, { err }: CommandContext) {
-  if (fence === '') err.write('--fence is empty, so the request is sent without a fencing token.\n')
+  if (fence === '') err.write('--fencing-token is empty, so the request is sent without one.\n')
   return { level, ...(seen && { seen }), ...(fence && { fence }) }
 }
 
