@@ -25,7 +25,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      terminationGracePeriodSeconds: {{ add $.Values.patience 20 }}
+      terminationGracePeriodSeconds: {{ add ($.Values.stopTimeout | default $.Values.patience) 20 }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       {{- include "murmur.placing" $ | indent 6 }}
@@ -89,8 +89,8 @@ spec:
                 command:
                   - sh
                   - -c
-                  - sleep 5; exec timeout {{ $.Values.patience }} murmur lock murmur/stopping --
-                    murmur drain --if-safe --wait {{ $.Values.patience }}
+                  - sleep 5; exec timeout {{ $.Values.stopTimeout | default $.Values.patience }} murmur lock murmur/stopping --
+                    murmur drain --if-safe --wait {{ $.Values.stopTimeout | default $.Values.patience }}
           resources: {{- toYaml $.Values.resources | nindent 12 }}
           securityContext: {{- include "murmur.security" $ | nindent 12 }}
           volumeMounts:
