@@ -118,7 +118,7 @@ function sharedFlagsSentence(command: Command, shared: ReadonlyMap<string, Optio
   if (flags.length === 0) return ''
   const first = command.parent?.commands.find((each) => listFlags(each).join() === flags.join())
   return flags.length > MAX_REPEATED_FLAGS && first !== undefined && first !== command
-    ? `Shared flags as for \`${first.name()}\`.`
+    ? `Takes the same shared flags as \`${command.parent?.name() ?? ''} ${first.name()}\`.`
     : `Flags: ${flags.join(', ')}.`
 }
 
