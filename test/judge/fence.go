@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// Fence checks rows that a lock guards (docs/fencing.md): "Once a read or write with a token was answered, no write
-// with a lower one appears any more, whether it was late, half done, or on a replica that was away."
+// Fence checks rows that are protected by fencing tokens (docs/fencing.md). Once a read or write
+// with a token has succeeded, no write with a lower token may become visible, even if that write
+// was delayed, partly applied, or stored on a replica that was down.
 type Fence struct {
 	c        *Cluster
 	progress *Progress
@@ -22,15 +23,15 @@ type Fence struct {
 }
 
 type FenceOp struct {
-	Node  string `json:"node"`
-	Row   string `json:"row"`
-	Kind  string `json:"kind"` // read, write or look, which is a read without a token
-	Token int    `json:"token"`
-	Value string `json:"value"` // TOKEN-NUMBER
-	Stamp Stamp  `json:"stamp"`
-	Call  int64  `json:"call"`
-	Ret   int64  `json:"ret"`
-	Done  string `json:"done"` // yes, guarded or open
+	Node  string    `json:"node"`
+	Row   string    `json:"row"`
+	Kind  string    `json:"kind"` // read, write, or look (a read without a token)
+	Token int       `json:"token"`
+	Value string    `json:"value"` // TOKEN-NUMBER
+	Stamp Timestamp `json:"stamp"`
+	Call  int64     `json:"call"`
+	Ret   int64     `json:"ret"`
+	Done  string    `json:"done"` // yes, guarded (token rejected) or open (unknown)
 }
 
 func (o FenceOp) valueToken() int {
@@ -43,10 +44,11 @@ func newFence(c *Cluster, progress *Progress) *Fence {
 	return &Fence{c: c, progress: progress, token: map[string]int{}}
 }
 
-// guarded is a client of rows whose tokens rise without any lock, for the rows only compare numbers.
-func (f *Fence) guarded(rng *rand.Rand, done <-chan struct{}) {
-	for f.c.turn(done, rng); !isDone(done); f.c.turn(done, rng) {
-		row := fmt.Sprintf("g%d", rng.Intn(3*f.c.times()))
+// runClient sends fenced requests with tokens from a counter. It needs no lock, because replicas
+// only compare the numbers.
+func (f *Fence) runClient(rng *rand.Rand, done <-chan struct{}) {
+	for f.c.awaitTurn(done, rng); !isDone(done); f.c.awaitTurn(done, rng) {
+		row := fmt.Sprintf("g%d", rng.Intn(3*f.c.scale()))
 		f.mu.Lock()
 		if rng.Intn(6) == 0 || f.token[row] == 0 {
 			f.token[row]++
@@ -56,7 +58,7 @@ func (f *Fence) guarded(rng *rand.Rand, done <-chan struct{}) {
 		if rng.Intn(3) == 0 {
 			token = max(1, token-1-rng.Intn(2))
 		}
-		node := anyNode(f.c, rng)
+		node := pickNode(f.c, rng)
 		switch rng.Intn(4) {
 		case 0:
 			f.read(node, row, "guard", token)
@@ -76,7 +78,7 @@ func (f *Fence) read(node *Node, row, lock string, token int) {
 	} else {
 		at += fmt.Sprintf("?fence=%s:%d", lock, token)
 	}
-	f.ask(node, "GET", at, op)
+	f.request(node, "GET", at, op)
 }
 
 func (f *Fence) write(node *Node, row, lock string, token int) {
@@ -84,24 +86,24 @@ func (f *Fence) write(node *Node, row, lock string, token int) {
 	f.next++
 	op := FenceOp{Node: node.name, Row: row, Kind: "write", Token: token, Value: fmt.Sprintf("%d-%d", token, f.next)}
 	f.mu.Unlock()
-	f.ask(node, "PUT", fmt.Sprintf("%s/v1/kv/judge/%s?fence=%s:%d", api, row, lock, token), op)
+	f.request(node, "PUT", fmt.Sprintf("%s/v1/kv/judge/%s?fence=%s:%d", api, row, lock, token), op)
 }
 
-func (f *Fence) ask(node *Node, method, at string, op FenceOp) {
+func (f *Fence) request(node *Node, method, at string, op FenceOp) {
 	op.Call = now()
-	answer := node.ask(method, at, op.Value, 6*time.Second)
+	reply := node.request(method, at, op.Value, 6*time.Second)
 	op.Ret = now()
-	var told rowAnswer
+	var parsed rowResponse
 	switch {
-	case answer.refused():
+	case reply.wasNotExecuted():
 		return
-	case answer.read(&told):
+	case reply.decode(&parsed):
 		op.Done = "yes"
-		op.Stamp = stampOf(told.Stamp)
+		op.Stamp = parseTimestamp(parsed.Stamp)
 		if method == "GET" {
-			op.Value = told.Value
+			op.Value = parsed.Value
 		}
-	case answer.status == 409 && strings.Contains(string(answer.body), "kv.guarded"):
+	case reply.status == 409 && strings.Contains(string(reply.body), "kv.guarded"):
 		op.Done = "guarded"
 	default:
 		op.Done = "open"
@@ -124,12 +126,13 @@ func (f *Fence) finish() {
 }
 
 func (f *Fence) check() []Violation {
-	lines(f.c, "fence.jsonl", f.ops)
+	saveHistory(f.c, "fence.jsonl", f.ops)
 	sort.Slice(f.ops, func(i, j int) bool { return f.ops[i].Call < f.ops[j].Call })
 	var found []Violation
 	by := map[string][]FenceOp{}
-	// By value: a read with a higher token writes the value again, with a stamp that says nothing of its age.
-	written := map[string]Stamp{}
+	// The original timestamp of each value. A read with a higher token rewrites the value with a
+	// new timestamp, so the timestamps that reads return do not show its age.
+	written := map[string]Timestamp{}
 	for _, op := range f.ops {
 		if op.Done == "yes" {
 			by[op.Row] = append(by[op.Row], op)
@@ -140,10 +143,10 @@ func (f *Fence) check() []Violation {
 	}
 	isOlder := func(b, a FenceOp) bool {
 		one, other := written[b.Value], written[a.Value]
-		return b.valueToken() < a.valueToken() || b.valueToken() == a.valueToken() && one != Stamp{} && one.compare(other) < 0
+		return b.valueToken() < a.valueToken() || b.valueToken() == a.valueToken() && one != Timestamp{} && one.compare(other) < 0
 	}
-	tell := func(promise string, a, b FenceOp) {
-		found = append(found, Violation{promise, textOf(b) + " after " + textOf(a), b.Call})
+	report := func(guarantee string, a, b FenceOp) {
+		found = append(found, Violation{guarantee, toJSON(b) + " after " + toJSON(a), b.Call})
 	}
 	for _, ops := range by {
 		for i, b := range ops {
@@ -152,11 +155,11 @@ func (f *Fence) check() []Violation {
 					continue
 				}
 				if b.Kind != "look" && b.Token < a.Token {
-					tell("a request with a lower token is refused", a, b)
+					report("a request with a lower token is rejected", a, b)
 				} else if b.Kind != "write" && b.valueToken() < a.Token && (a.Kind == "write" || b.Value != a.Value) {
-					tell("no write with a lower token appears any more", a, b)
+					report("no write with a lower token becomes visible", a, b)
 				} else if b.Kind != "write" && isOlder(b, a) {
-					tell("a read of a guarded row never returns an older version", a, b)
+					report("a read of a fenced row never returns an older version", a, b)
 				} else {
 					continue
 				}

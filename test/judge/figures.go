@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Summary is what is known of a run when it is over.
+// Summary is the result of a finished run.
 type Summary struct {
 	Kind       string         `json:"kind"`
 	Seed       int64          `json:"seed"`
@@ -28,18 +28,19 @@ type Summary struct {
 	Late       float64        `json:"late"`
 }
 
-// note adds a run to the list of all. Runs side by side write whole lines.
-func note(path string, run Summary) {
+// appendSummary appends a run to the list of all runs. It uses a single write, so that lines from
+// parallel runs do not interleave.
+func appendSummary(path string, run Summary) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	must(err)
 	defer file.Close()
 	run.Gaps = nil
-	_, err = file.WriteString(textOf(run) + "\n")
+	_, err = file.WriteString(toJSON(run) + "\n")
 	must(err)
 }
 
-// figures prints the runs of some lists as a Markdown table.
-func figures(paths []string) {
+// printFigures summarizes the runs in the given JSON Lines files as a Markdown table.
+func printFigures(paths []string) {
 	type row struct{ runs, faults, answered, broke int }
 	rows := map[string]*row{}
 	broken, excused := map[string][]string{}, map[string]int{}
@@ -68,9 +69,9 @@ func figures(paths []string) {
 			}
 			named := map[string]bool{}
 			for _, one := range run.Violations {
-				if !named[one.Promise] {
-					named[one.Promise] = true
-					broken[one.Promise] = append(broken[one.Promise], fmt.Sprintf("%s %d", run.Kind, run.Seed))
+				if !named[one.Guarantee] {
+					named[one.Guarantee] = true
+					broken[one.Guarantee] = append(broken[one.Guarantee], fmt.Sprintf("%s %d", run.Kind, run.Seed))
 				}
 			}
 			for why, count := range run.Excused {
@@ -79,21 +80,21 @@ func figures(paths []string) {
 		}
 		file.Close()
 	}
-	fmt.Println("| kind | requests a second | runs | faults | answered | runs that found something |\n|---|---|---|---|---|---|")
-	for _, key := range sorted(rows) {
+	fmt.Println("| kind | requests/s | runs | faults | successful requests | runs with violations |\n|---|---|---|---|---|---|")
+	for _, key := range sortedKeys(rows) {
 		each := rows[key]
 		fmt.Printf("| %s | %d | %d | %d | %d |\n", key, each.runs, each.faults, each.answered, each.broke)
 	}
-	for _, promise := range sorted(broken) {
-		fmt.Printf("\nBroken in %d runs: %s (%s)", len(broken[promise]), promise, strings.Join(broken[promise][:min(5, len(broken[promise]))], ", "))
+	for _, guarantee := range sortedKeys(broken) {
+		fmt.Printf("\nViolated in %d runs: %s (%s)", len(broken[guarantee]), guarantee, strings.Join(broken[guarantee][:min(5, len(broken[guarantee]))], ", "))
 	}
-	for _, why := range sorted(excused) {
-		fmt.Printf("\nExcused %d times: %s", excused[why], why)
+	for _, why := range sortedKeys(excused) {
+		fmt.Printf("\nExempted %d times: %s", excused[why], why)
 	}
 	fmt.Println()
 }
 
-func sorted[T any](from map[string]T) []string {
+func sortedKeys[T any](from map[string]T) []string {
 	var keys []string
 	for key := range from {
 		keys = append(keys, key)

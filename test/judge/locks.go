@@ -19,37 +19,41 @@ import (
 	"time"
 )
 
-// Locks are taken over the API, by streams and by sessions, and by the command `murmur lock` (docs/locks.md). Who
-// holds one by its own view, by the rules that the documentation gives to clients, is the only one; tokens rise. Holders
-// write rows with their token, and so do some that have lost the lock: those have to be refused (docs/fencing.md).
+// Locks is the workload that acquires locks through streams, sessions and `murmur lock`
+// (docs/locks.md). It checks that tokens increase, and that at most one client at a time considers
+// itself the holder under the documented client rules. Holders write rows with their fencing token.
+// Some keep writing after losing the lock, and those writes must be rejected (docs/fencing.md).
 type Locks struct {
-	c        *Cluster
-	progress *Progress
-	fence    *Fence
-	mu       sync.Mutex
-	holds    []Hold
-	refused  map[string]int
-	strange  []Violation
+	c          *Cluster
+	progress   *Progress
+	fence      *Fence
+	mu         sync.Mutex
+	holds      []Hold
+	refused    map[string]int
+	violations []Violation
 }
 
-// Hold is a time for which somebody held a lock by its own view.
+// Hold is a period during which a client considered itself the holder of a lock.
 type Hold struct {
 	Name  string `json:"name"`
 	Token int    `json:"token"`
 	Node  string `json:"node"`
-	// stream, session or command.
+	// How the lock was acquired: stream, session or command.
 	How   string `json:"how"`
 	Asked int64  `json:"asked"`
 	From  int64  `json:"from"`
 	Until int64  `json:"until"`
-	// Told is when a command got SIGTERM, as it does when its lock is lost.
-	Told int64 `json:"told,omitempty"`
-	// Why it ended: released, closed, lost, ended (the stream), silent.
+	// Signalled is when the command received SIGTERM, which `murmur lock` sends if the lock is
+	// lost.
+	Signalled int64 `json:"told,omitempty"`
+	// Why the hold ended: released, closed, lost, ended (end of stream) or silent (heartbeat
+	// timeout).
 	Why string `json:"why"`
 }
 
-// silence is after how long without a line a client has lost its lock.
-const silence = time.Second
+// heartbeatTimeout is how long a stream may be silent before the client must consider its lock
+// lost.
+const heartbeatTimeout = time.Second
 
 var lockNames = []string{"alpha", "beta", "gamma", "delta"}
 
@@ -64,82 +68,82 @@ func (l *Locks) prepare() error {
 	return createKeyspace(l.c)
 }
 
-func (l *Locks) clients() int { return 9 * l.c.times() }
+func (l *Locks) clients() int { return 9 * l.c.scale() }
 
 func (l *Locks) client(id int, rng *rand.Rand, done <-chan struct{}) {
-	for l.c.turn(done, rng); !isDone(done); l.c.turn(done, rng) {
-		node := anyNode(l.c, rng)
-		name := l.name(rng)
+	for l.c.awaitTurn(done, rng); !isDone(done); l.c.awaitTurn(done, rng) {
+		node := pickNode(l.c, rng)
+		name := l.pickLockName(rng)
 		switch {
 		case id == 0 || id == 2:
-			l.command(node, name, rng)
-			pause(done, time.Duration(500+rng.Intn(2000))*time.Millisecond)
+			l.holdByCommand(node, name, rng)
+			sleepUnlessDone(done, time.Duration(500+rng.Intn(2000))*time.Millisecond)
 		case id == 1 || id%9 == 7 && id > 9:
-			l.session(node, rng, done)
+			l.holdBySession(node, rng, done)
 		case id == 6 || id == 7 || id == 8:
-			// Programs that hold one lock for as long as they can: others get it only by a loss.
+			// These clients never release their lock, so it changes hands only when it is lost.
 			if node = l.c.nodes[id-6]; node.gone {
-				node = anyNode(l.c, rng)
+				node = pickNode(l.c, rng)
 			}
-			l.stream(node, "keep", rng, done)
+			l.holdByStream(node, "keep", rng, done)
 		default:
-			l.stream(node, name, rng, done)
+			l.holdByStream(node, name, rng, done)
 		}
 	}
 }
 
-func (l *Locks) name(rng *rand.Rand) string {
-	return fmt.Sprintf("%s%d", lockNames[rng.Intn(len(lockNames))], rng.Intn(l.c.times()))
+func (l *Locks) pickLockName(rng *rand.Rand) string {
+	return fmt.Sprintf("%s%d", lockNames[rng.Intn(len(lockNames))], rng.Intn(l.c.scale()))
 }
 
-// works is how long a program needs its lock.
-func (l *Locks) works(rng *rand.Rand) time.Duration {
-	return time.Duration(10+rng.Intn(400)/l.c.times()) * time.Millisecond
+// workDuration returns a random time for which a client holds its lock.
+func (l *Locks) workDuration(rng *rand.Rand) time.Duration {
+	return time.Duration(10+rng.Intn(400)/l.c.scale()) * time.Millisecond
 }
 
-func (l *Locks) held(hold Hold) {
+func (l *Locks) recordHold(hold Hold) {
 	l.mu.Lock()
 	l.holds = append(l.holds, hold)
 	l.mu.Unlock()
 }
 
-func (l *Locks) turned(why string) {
+func (l *Locks) countRejection(why string) {
 	l.mu.Lock()
 	l.refused[why]++
 	l.mu.Unlock()
 }
 
-type lockLine struct {
+type lockEvent struct {
 	Event, Why, Session, Name string
 	Token                     int
 	Error                     struct{ Code string }
 	at                        int64
 }
 
-// follow reads the lines of a stream, each with the time at which it came.
-func follow(response *http.Response) <-chan lockLine {
-	said := make(chan lockLine, 1000)
+// readLockEvents parses the lines of a lock stream and records the arrival time of each.
+func readLockEvents(response *http.Response) <-chan lockEvent {
+	events := make(chan lockEvent, 1000)
 	go func() {
-		defer close(said)
+		defer close(events)
 		in := bufio.NewScanner(response.Body)
 		for in.Scan() {
-			line := lockLine{at: now()}
+			line := lockEvent{at: now()}
 			if json.Unmarshal(in.Bytes(), &line) == nil {
-				said <- line
+				events <- line
 			}
 		}
 	}()
-	return said
+	return events
 }
 
 func (l *Locks) post(node *Node, path string) (*http.Response, context.CancelFunc, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	request, err := http.NewRequestWithContext(ctx, "POST", api+path, nil)
 	must(err)
-	defer node.waits()()
-	impatience := time.AfterFunc(5*time.Second, cancel)
+	defer node.trackRequest()()
+	deadline := time.AfterFunc(5*time.Second, cancel)
 	response, err := node.http.Do(request)
-	if err == nil && !impatience.Stop() {
+	if err == nil && !deadline.Stop() {
 		response.Body.Close()
 		err = context.DeadlineExceeded
 	}
@@ -149,8 +153,8 @@ func (l *Locks) post(node *Node, path string) (*http.Response, context.CancelFun
 	return response, cancel, err
 }
 
-// stream takes a lock by a stream of its own, and holds it for a while.
-func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan struct{}) {
+// holdByStream acquires a lock on a dedicated stream and holds it for a while.
+func (l *Locks) holdByStream(node *Node, name string, rng *rand.Rand, done <-chan struct{}) {
 	wait := []string{"?wait=0", "?wait=1500", "?wait=8000", ""}[rng.Intn(4)]
 	keeps := name == "keep"
 	if keeps {
@@ -159,28 +163,28 @@ func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan stru
 	hold := Hold{Name: name, Node: node.name, How: "stream", Asked: now()}
 	response, cancel, err := l.post(node, "/v1/locks/"+name+wait)
 	if err != nil {
-		l.turned("no answer")
+		l.countRejection("no response")
 		return
 	}
 	defer cancel()
 	defer response.Body.Close()
 	if response.StatusCode != 200 {
-		l.turned(strconv.Itoa(response.StatusCode))
+		l.countRejection(strconv.Itoa(response.StatusCode))
 		return
 	}
-	said := follow(response)
+	events := readLockEvents(response)
 	last := now()
 	var work <-chan time.Time
 	finish := func(why string, until int64) {
 		if hold.From > 0 {
 			hold.Until, hold.Why = until, why
-			l.held(hold)
+			l.recordHold(hold)
 		}
 	}
 	for {
-		quiet := time.Duration(last-now())*time.Microsecond + silence
+		remaining := time.Duration(last-now())*time.Microsecond + heartbeatTimeout
 		select {
-		case line, ok := <-said:
+		case line, ok := <-events:
 			if !ok {
 				finish("ended", now())
 				return
@@ -189,8 +193,8 @@ func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan stru
 			switch line.Event {
 			case "granted":
 				hold.From, hold.Token = line.at, line.Token
-				l.progress.succeeded()
-				work = time.After(l.works(rng))
+				l.progress.recordSuccess()
+				work = time.After(l.workDuration(rng))
 				if rng.Intn(12) == 0 {
 					work = time.After(5 * time.Second)
 				}
@@ -202,12 +206,13 @@ func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan stru
 				finish("lost", line.at)
 				return
 			case "refused":
-				l.turned(line.Error.Code)
+				l.countRejection(line.Error.Code)
 				return
 			}
-		case <-time.After(quiet):
-			// By the rules it ended a second after the last line, however late this is noticed.
-			finish("silent", last+silence.Microseconds())
+		case <-time.After(remaining):
+			// By the client rules the hold ended one timeout after the last line, even if noticed
+			// later.
+			finish("silent", last+heartbeatTimeout.Microseconds())
 			return
 		case <-work:
 			if rng.Intn(15) == 0 {
@@ -215,7 +220,7 @@ func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan stru
 				return
 			}
 			finish("released", now())
-			node.ask("DELETE", fmt.Sprintf("%s/v1/locks/%s?token=%d", api, name, hold.Token), "", 2*time.Second)
+			node.request("DELETE", fmt.Sprintf("%s/v1/locks/%s?token=%d", api, name, hold.Token), "", 2*time.Second)
 			return
 		case <-done:
 			if keeps {
@@ -229,25 +234,26 @@ func (l *Locks) stream(node *Node, name string, rng *rand.Rand, done <-chan stru
 	}
 }
 
-// write changes the row that the lock guards. A ghost goes on for some seconds after it lost the lock.
-func (l *Locks) write(node *Node, name string, token int, ghost bool, seed int64) {
+// write updates the row that the lock protects. A zombie writer continues for several seconds, even
+// if it no longer holds the lock.
+func (l *Locks) write(node *Node, name string, token int, isZombie bool, seed int64) {
 	if !l.c.hasRows() {
 		return
 	}
 	rng := rand.New(rand.NewSource(seed))
 	l.fence.read(node, "row-"+name, name, token)
 	l.fence.write(node, "row-"+name, name, token)
-	if !ghost {
+	if !isZombie {
 		return
 	}
 	for range 3 {
 		time.Sleep(time.Duration(500+rng.Intn(2500)) * time.Millisecond)
-		l.fence.write(anyNode(l.c, rng), "row-"+name, name, token)
+		l.fence.write(pickNode(l.c, rng), "row-"+name, name, token)
 	}
 }
 
-// session holds several locks by one stream.
-func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
+// holdBySession acquires several locks through one session stream.
+func (l *Locks) holdBySession(node *Node, rng *rand.Rand, done <-chan struct{}) {
 	response, cancel, err := l.post(node, "/v1/sessions")
 	if err != nil {
 		return
@@ -257,7 +263,7 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 	if response.StatusCode != 200 {
 		return
 	}
-	said := follow(response)
+	events := readLockEvents(response)
 	var mu sync.Mutex
 	held := map[string]*Hold{}
 	over, last := int64(0), now()
@@ -265,7 +271,7 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 	finish := func(hold *Hold, why string, until int64) {
 		if hold != nil && hold.Until == 0 {
 			hold.Until, hold.Why = until, why
-			l.held(*hold)
+			l.recordHold(*hold)
 			delete(held, hold.Name)
 		}
 	}
@@ -273,10 +279,10 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 	go func() {
 		defer close(ended)
 		for {
-			quiet := time.Duration(last-now())*time.Microsecond + silence
+			remaining := time.Duration(last-now())*time.Microsecond + heartbeatTimeout
 			why, at := "", int64(0)
 			select {
-			case line, ok := <-said:
+			case line, ok := <-events:
 				if !ok {
 					why, at = "ended", now()
 					break
@@ -293,8 +299,8 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 					mu.Unlock()
 				}
 				continue
-			case <-time.After(quiet):
-				why, at = "silent", last+silence.Microseconds()
+			case <-time.After(remaining):
+				why, at = "silent", last+heartbeatTimeout.Microseconds()
 			}
 			mu.Lock()
 			over = at
@@ -316,7 +322,7 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 		if isDone(done) {
 			break
 		}
-		name := l.name(rng)
+		name := l.pickLockName(rng)
 		mu.Lock()
 		isOver, has := over != 0, held[name] != nil
 		mu.Unlock()
@@ -328,26 +334,26 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 		}
 		hold := &Hold{Name: name, Node: node.name, How: "session", Asked: now()}
 		var granted struct{ Token int }
-		answer := node.ask("POST", fmt.Sprintf("%s/v1/locks/%s?session=%s&wait=%d", api, name, session, rng.Intn(2)*1500), "", 10*time.Second)
-		if !answer.read(&granted) {
-			l.turned(strconv.Itoa(answer.status))
+		reply := node.request("POST", fmt.Sprintf("%s/v1/locks/%s?session=%s&wait=%d", api, name, session, rng.Intn(2)*1500), "", 10*time.Second)
+		if !reply.decode(&granted) {
+			l.countRejection(strconv.Itoa(reply.status))
 			continue
 		}
 		mu.Lock()
 		hold.From, hold.Token = now(), granted.Token
 		if over == 0 {
 			held[name] = hold
-			l.progress.succeeded()
+			l.progress.recordSuccess()
 		}
 		mu.Unlock()
-		time.Sleep(l.works(rng))
+		time.Sleep(l.workDuration(rng))
 		if rng.Intn(3) == 0 {
-			continue // It keeps this one beside the next.
+			continue // Keep this lock while acquiring the next.
 		}
 		mu.Lock()
 		finish(held[name], "released", now())
 		mu.Unlock()
-		node.ask("DELETE", fmt.Sprintf("%s/v1/locks/%s?token=%d", api, name, hold.Token), "", 2*time.Second)
+		node.request("DELETE", fmt.Sprintf("%s/v1/locks/%s?token=%d", api, name, hold.Token), "", 2*time.Second)
 	}
 	mu.Lock()
 	for _, hold := range held {
@@ -358,12 +364,12 @@ func (l *Locks) session(node *Node, rng *rand.Rand, done <-chan struct{}) {
 	<-ended
 }
 
-// command runs `murmur lock`: the program under it writes down when it ran.
-func (l *Locks) command(node *Node, name string, rng *rand.Rand) {
+// holdByCommand runs `murmur lock` with a command that records when it was running.
+func (l *Locks) holdByCommand(node *Node, name string, rng *rand.Rand) {
 	self, err := os.Executable()
 	must(err)
 	file := filepath.Join(l.c.dir, fmt.Sprintf("beat-%d-%s", now(), node.name))
-	// It needs some time to end after SIGTERM, as programs do that clean up.
+	// The command may linger after SIGTERM, like an application that cleans up.
 	runs, lingers := 200+rng.Intn(2500), rng.Intn(2)*(300+rng.Intn(450))
 	if rng.Intn(4) == 0 {
 		runs = 6000
@@ -372,30 +378,31 @@ func (l *Locks) command(node *Node, name string, rng *rand.Rand) {
 		self, "beat", file, strconv.Itoa(runs), strconv.Itoa(lingers))
 	cmd.Env = append(os.Environ(), "MURMUR_API="+api, "HOME="+node.dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := inside(l.c.ns(node.i), cmd.Start); err != nil {
+	if err := inNamespace(l.c.ns(node.i), cmd.Start); err != nil {
 		return
 	}
 	if rng.Intn(6) == 0 {
-		// `murmur` alone dies: the command keeps the lock until it ends.
+		// Kill only `murmur lock`. Its command must keep the lock until it exits.
 		time.AfterFunc(time.Duration(700+rng.Intn(1500))*time.Millisecond, func() { _ = cmd.Process.Kill() })
 	}
 	_ = cmd.Wait()
 }
 
-// beat is the program under `murmur lock`. The last time that it has written is when it still ran.
-func beat(words []string) {
-	file, err := os.Create(words[0])
+// runHeartbeat is the command under `murmur lock`. It writes the time to a file every 5 ms, so the
+// last entry shows until when it ran.
+func runHeartbeat(args []string) {
+	file, err := os.Create(args[0])
 	must(err)
-	runs, _ := strconv.Atoi(words[1])
-	lingers, _ := strconv.Atoi(words[2])
-	told := make(chan os.Signal, 4)
-	signal.Notify(told, syscall.SIGTERM, syscall.SIGINT)
+	runs, _ := strconv.Atoi(args[1])
+	lingers, _ := strconv.Atoi(args[2])
+	signals := make(chan os.Signal, 4)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	fmt.Fprintf(file, "%s %s %d\n", os.Getenv("MURMUR_LOCK"), os.Getenv("MURMUR_TOKEN"), now())
 	end := now() + int64(runs)*1000
 	why := "done"
 	for now() < end {
 		select {
-		case <-told:
+		case <-signals:
 			if why == "done" {
 				why, end = "told", now()+int64(lingers)*1000
 				fmt.Fprintf(file, "SIGTERM %d\n", now())
@@ -408,25 +415,25 @@ func beat(words []string) {
 }
 
 func (l *Locks) finish() {
-	time.Sleep(3 * time.Second) // for commands that go on without `murmur`
+	time.Sleep(3 * time.Second) // Wait for commands that outlive `murmur lock`.
 	files, _ := filepath.Glob(filepath.Join(l.c.dir, "beat-*"))
 	for _, file := range files {
 		bytes, err := os.ReadFile(file)
 		must(err)
 		all := strings.Split(strings.TrimSpace(string(bytes)), "\n")
-		words := strings.Fields(all[0])
-		if len(words) != 3 {
+		args := strings.Fields(all[0])
+		if len(args) != 3 {
 			continue
 		}
-		hold := Hold{Name: words[0], How: "command", Why: "killed", Node: file[strings.LastIndex(file, "-")+1:]}
-		hold.Token, _ = strconv.Atoi(words[1])
-		hold.From, _ = strconv.ParseInt(words[2], 10, 64)
+		hold := Hold{Name: args[0], How: "command", Why: "killed", Node: file[strings.LastIndex(file, "-")+1:]}
+		hold.Token, _ = strconv.Atoi(args[1])
+		hold.From, _ = strconv.ParseInt(args[2], 10, 64)
 		hold.Asked, hold.Until = hold.From, hold.From
 		for _, line := range all[1:] {
 			if at, err := strconv.ParseInt(line, 10, 64); err == nil {
 				hold.Until = at
-			} else if told, ok := strings.CutPrefix(line, "SIGTERM "); ok {
-				hold.Told, _ = strconv.ParseInt(told, 10, 64)
+			} else if signalledAt, ok := strings.CutPrefix(line, "SIGTERM "); ok {
+				hold.Signalled, _ = strconv.ParseInt(signalledAt, 10, 64)
 			} else {
 				hold.Why = line
 			}
@@ -439,7 +446,7 @@ func (l *Locks) finish() {
 
 func (l *Locks) check() []Violation {
 	sort.Slice(l.holds, func(i, j int) bool { return l.holds[i].From < l.holds[j].From })
-	lines(l.c, "history.jsonl", l.holds)
+	saveHistory(l.c, "history.jsonl", l.holds)
 	var found []Violation
 	by := map[string][]Hold{}
 	for _, hold := range l.holds {
@@ -449,31 +456,31 @@ func (l *Locks) check() []Violation {
 		tokens := map[int]bool{}
 		for i, a := range holds {
 			if tokens[a.Token] {
-				found = append(found, Violation{"the tokens of a name never repeat", textOf(a), a.From})
+				found = append(found, Violation{"a lock's tokens never repeat", toJSON(a), a.From})
 			}
 			tokens[a.Token] = true
 			for _, b := range holds[i+1:] {
 				overlap := a.Until - b.From
 				if overlap > 0 {
-					promise := "two grants of one name are never valid at the same time"
-					if a.Told > 0 && a.Told <= b.From {
-						promise = "a command has ended before another program gets its lock"
+					guarantee := "a lock has at most one holder at a time"
+					if a.Signalled > 0 && a.Signalled <= b.From {
+						guarantee = "a command exits before its lock is granted again"
 					}
-					if slow := late.near(b.From); overlap < slow {
-						l.c.excuse("the judge stood still, and may have noticed an end too late")
+					if slow := stalls.stalledNear(b.From); overlap < slow {
+						l.c.exempt("the judge stalled and may have recorded the end of a hold late")
 						continue
 					}
-					found = append(found, Violation{promise, fmt.Sprintf("for %.3f s: %s and %s", float64(min(a.Until, b.Until)-b.From)/1e6, textOf(a), textOf(b)), b.From})
+					found = append(found, Violation{guarantee, fmt.Sprintf("for %.3f s: %s and %s", float64(min(a.Until, b.Until)-b.From)/1e6, toJSON(a), toJSON(b)), b.From})
 				} else if b.Token < a.Token {
-					found = append(found, Violation{"the tokens of a name never fall", textOf(a) + " before " + textOf(b), b.From})
+					found = append(found, Violation{"a lock's tokens never decrease", toJSON(a) + " before " + toJSON(b), b.From})
 				}
 			}
 		}
 	}
-	return append(append(found, l.strange...), l.fence.check()...)
+	return append(append(found, l.violations...), l.fence.check()...)
 }
 
-func textOf(what any) string {
+func toJSON(what any) string {
 	text, err := json.Marshal(what)
 	must(err)
 	return string(text)

@@ -1,5 +1,6 @@
-// A judge of the promises in docs/: agents as real processes on hosts of their own, faults, and checkers that know
-// nothing but the documentation. README.md says what is checked and how to run it.
+// The judge tests the guarantees documented in docs/. It runs agents as real processes on separate
+// virtual hosts, injects faults, and checks the history that clients observed. README.md lists the
+// checked properties and explains how to run it.
 package main
 
 import (
@@ -20,68 +21,71 @@ import (
 	"time"
 )
 
+// Options holds the parameters of one run, taken from flags or derived from the seed.
 type Options struct {
-	seed     int64
-	kind     string
-	rate     float64
-	seconds  int
-	nodes    int
-	spares   int
-	ttl      int
-	bare     int // of the nodes: those that keep nothing
-	join     bool
-	keep     bool
-	skew     time.Duration
-	murmur   string
-	released string
-	mixed    bool // every other agent runs the released build for the whole run
-	share    string
-	faults   []string
+	seed      int64
+	kind      string
+	rate      float64
+	seconds   int
+	nodes     int
+	spares    int
+	ttl       int
+	ephemeral int // how many of the nodes run with --ephemeral
+	join      bool
+	keep      bool
+	skew      time.Duration
+	murmur    string
+	released  string
+	mixed     bool // every other agent runs the released build for the whole run
+	share     string
+	faults    []string
 }
 
-// Workload is what clients do during a run, and what must hold of it.
+// Workload generates client requests during a run and checks the resulting history.
 type Workload interface {
-	// prepare makes what the clients need, before any fault.
+	// prepare creates what the clients need, such as a keyspace, before the first fault.
 	prepare() error
-	// client runs until the end of the faults.
+	// client runs one client until done is closed.
 	client(id int, rng *rand.Rand, done <-chan struct{})
 	clients() int
-	// finish runs in the calm after the faults.
+	// finish collects the final state after all faults have been healed.
 	finish()
-	// check judges the history.
+	// check returns the guarantees that the history violates.
 	check() []Violation
-	// counts says how many operations of which kind succeeded, and so on.
+	// counts returns statistics for the summary, such as operations by kind and outcome.
 	counts() map[string]int
 }
 
-// Violation is a promise that was broken.
+// Violation is one observed breach of a documented guarantee.
 type Violation struct {
-	Promise string `json:"promise"`
-	What    string `json:"what"`
-	At      int64  `json:"at"`
+	Guarantee string `json:"promise"`
+	What      string `json:"what"`
+	At        int64  `json:"at"`
 }
 
-const open = math.MaxInt64
+// never is the end time of an operation without a response, or of a lease that has not ended.
+const never = math.MaxInt64
 
-// Progress knows when operations succeeded: the longest time without any is the price of a fault.
+// Progress records the times of successful operations, to measure the outage that a fault causes.
 type Progress struct {
 	mu sync.Mutex
 	ok []int64
 }
 
-func (p *Progress) succeeded() {
+func (p *Progress) recordSuccess() {
 	p.mu.Lock()
 	p.ok = append(p.ok, now())
 	p.mu.Unlock()
 }
 
+// Gap is the longest period without a successful operation during one fault.
 type Gap struct {
 	Fault   string  `json:"fault"`
 	Kinds   string  `json:"kinds"`
 	Seconds float64 `json:"seconds"`
 }
 
-// gaps gives for each fault the longest time without a success, from its beginning to the beginning of the next one.
+// gaps returns one Gap per fault, measured from the fault's start to the start of the next fault.
 func (p *Progress) gaps(events []Event, end int64) []Gap {
 	slices.Sort(p.ok)
 	var starts []Event
@@ -114,14 +118,15 @@ func (p *Progress) gaps(events []Event, end int64) []Gap {
 	return found
 }
 
-// lateness notes when this process itself did not run for a while: what its clients say of times is no better than that.
-type lateness struct {
-	mu    sync.Mutex
-	spans [][2]int64
-	most  atomic.Int64
+// stallMonitor records the periods in which the judge itself was not scheduled. The timestamps that
+// its clients record can be late by the length of such a stall.
+type stallMonitor struct {
+	mu      sync.Mutex
+	spans   [][2]int64
+	longest atomic.Int64
 }
 
-func (l *lateness) watch() {
+func (l *stallMonitor) watch() {
 	for last := now(); ; {
 		time.Sleep(5 * time.Millisecond)
 		at := now()
@@ -129,16 +134,16 @@ func (l *lateness) watch() {
 			l.mu.Lock()
 			l.spans = append(l.spans, [2]int64{last, at})
 			l.mu.Unlock()
-			if late > l.most.Load() {
-				l.most.Store(late)
+			if late > l.longest.Load() {
+				l.longest.Store(late)
 			}
 		}
 		last = at
 	}
 }
 
-// near is for how long this process stood still around a time.
-func (l *lateness) near(at int64) int64 {
+// stalledNear returns the total length, in microseconds, of the stalls around the given time.
+func (l *stallMonitor) stalledNear(at int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sum := int64(0)
@@ -150,77 +155,79 @@ func (l *lateness) near(at int64) int64 {
 	return sum
 }
 
-var late lateness
+var stalls stallMonitor
 
 func main() {
 	switch {
 	case len(os.Args) > 1 && os.Args[1] == "beat":
-		beat(os.Args[2:])
+		runHeartbeat(os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "figures":
-		figures(os.Args[2:])
-	case os.Getenv(isApart) == "":
-		os.Exit(apart())
+		printFigures(os.Args[2:])
+	case os.Getenv(isolatedEnvVar) == "":
+		os.Exit(runIsolated())
 	default:
-		os.Exit(run(drawn()))
+		os.Exit(run(configureCluster()))
 	}
 }
 
-var all = []string{"kill", "all", "loop", "stop", "part", "loss", "clock", "full", "roll", "ring", "empty", "earlier", "release", "twin"}
+var defaultFaults = []string{"kill", "all", "loop", "stop", "part", "loss", "clock", "full", "roll", "ring", "empty", "earlier", "release", "twin"}
 
-// fits says whether a fault can happen to agents of which some keep nothing (docs/containers.md).
-func (o Options) fits(fault string) bool {
+// supportsFault reports whether a fault applies to this run's builds and its mix of persistent and
+// ephemeral agents (docs/containers.md).
+func (o Options) supportsFault(fault string) bool {
 	switch fault {
 	case "twin":
-		return o.bare > 0
+		return o.ephemeral > 0
 	case "release":
 		return o.released != "" && !o.mixed
 	case "empty", "earlier", "full":
-		return o.bare < o.nodes
-	case "clock": // Tokens grow from one ring to the next "as long as no host's clock is set back".
-		return 2*o.bare < o.nodes
+		return o.ephemeral < o.nodes
+	case "clock": // Fencing tokens increase across ring resets only if no clock is set back.
+		return 2*o.ephemeral < o.nodes
 	}
 	return true
 }
 
-// drawn is the cluster that flags and seed ask for.
-func drawn() *Cluster {
+// configureCluster parses the flags and derives all unspecified options from the seed.
+func configureCluster() *Cluster {
 	var o Options
-	flag.Int64Var(&o.seed, "seed", 0, "draws the faults; 0 takes a new one")
+	flag.Int64Var(&o.seed, "seed", 0, "selects the faults; 0 picks a new seed")
 	flag.StringVar(&o.kind, "kind", "rows", "texts, locks, rows or shares")
-	flag.Float64Var(&o.rate, "rate", 10, "requests a second that all clients together begin")
-	flag.IntVar(&o.seconds, "seconds", 60, "how long there are faults")
+	flag.Float64Var(&o.rate, "rate", 10, "requests per second, over all clients")
+	flag.IntVar(&o.seconds, "seconds", 60, "duration of the fault phase")
 	flag.IntVar(&o.nodes, "nodes", 0, "number of agents that bootstrap the ring; 0 lets the seed choose 3 or 5")
-	flag.IntVar(&o.ttl, "ttl", 0, "--lock-ttl in milliseconds; 0: the seed says")
-	flag.BoolVar(&o.keep, "keep", false, "keep the data directories, and what was logged although nothing was found")
-	flag.DurationVar(&o.skew, "skew", 0, "how far the wall clock of the first host is wrong all the time, such as 2s")
-	flag.StringVar(&o.murmur, "murmur", "dist/murmur.js", "the command that is judged")
-	flag.StringVar(&o.released, "released", "", "the command of a released build, for the fault release")
+	flag.IntVar(&o.ttl, "ttl", 0, "--lock-ttl in milliseconds; 0 lets the seed choose")
+	flag.BoolVar(&o.keep, "keep", false, "keep the data directories, and the logs even if the run passes")
+	flag.DurationVar(&o.skew, "skew", 0, "offset of the first host's wall clock for the whole run, such as 2s")
+	flag.StringVar(&o.murmur, "murmur", "dist/murmur.js", "the command under test")
+	flag.StringVar(&o.released, "released", "", "the command of a released build, for the release fault and --mixed")
 	flag.BoolVar(&o.mixed, "mixed", false, "run every other agent with the released build")
-	given := flag.String("faults", "", strings.Join(all, ",")+",alter or none; by default the seed says")
-	flag.IntVar(&o.bare, "ephemeral", -1, "how many of these agents keep nothing; by default the seed says")
-	mode := flag.String("join", "", "yes: the ring begins with --new and --join, and is encrypted; no; by default the seed says")
-	net := flag.Int("net", 0, "third number of the addresses 10.77.N.1 and so on")
+	given := flag.String("faults", "", strings.Join(defaultFaults, ",")+",alter or none; by default the seed chooses")
+	flag.IntVar(&o.ephemeral, "ephemeral", -1, "number of ephemeral agents; by default the seed chooses")
+	mode := flag.String("join", "", "yes or no: bootstrap an encrypted cluster with --new and --join; by default the seed chooses")
+	net := flag.Int("net", 0, "third octet of the hosts' addresses, 10.77.N.x")
 	out := flag.String("out", "runs", "folder for logs and histories")
-	shim := flag.String("clock", "clock.so", "what clock.c becomes")
-	flag.StringVar(&o.share, "share", "share.mjs", "the program that takes part in a shared group")
+	clockLibrary := flag.String("clock", "clock.so", "the shared library built from preload/clock.c")
+	flag.StringVar(&o.share, "share", "share.mjs", "the application that joins the shard group")
 	flag.Parse()
 	if o.seed == 0 {
 		o.seed = time.Now().UnixNano() % 1_000_000
 	}
-	// Of another source than the faults: what is given by a flag changes nothing else.
+	// Use a generator separate from that of the faults, so that overriding one choice with a flag
+	// leaves the other choices unchanged.
 	rng := rand.New(rand.NewSource(o.seed ^ 0x5eed))
 	nodes, ttl, join := []int{3, 5}[rng.Intn(2)], []int{2000, 2000, 3000, 10_000}[rng.Intn(4)], rng.Intn(3) == 0
 	if o.nodes == 0 {
 		o.nodes = nodes
 	}
-	bare := []int{0, 1 + rng.Intn(o.nodes-1), o.nodes}[rng.Intn(3)]
+	ephemeral := []int{0, 1 + rng.Intn(o.nodes-1), o.nodes}[rng.Intn(3)]
 	if o.kind != "locks" && o.kind != "shares" {
-		o.bare = 0 // Rows need disks, and so do texts that are to outlive all agents.
-	} else if o.bare < 0 {
-		o.bare = bare
+		o.ephemeral = 0 // Rows and value registers need disks to survive a restart of all agents.
+	} else if o.ephemeral < 0 {
+		o.ephemeral = ephemeral
 	}
-	unfit := func(each string) bool { return !o.fits(each) }
-	kinds := slices.DeleteFunc(slices.Clone(all), unfit)
+	isUnsupported := func(each string) bool { return !o.supportsFault(each) }
+	kinds := slices.DeleteFunc(slices.Clone(defaultFaults), isUnsupported)
 	rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	o.faults = kinds[:2+rng.Intn(4)]
 	if o.ttl == 0 {
@@ -229,7 +236,7 @@ func drawn() *Cluster {
 	if *given == "none" {
 		o.faults = nil
 	} else if *given != "" {
-		o.faults = slices.DeleteFunc(strings.Split(*given, ","), unfit)
+		o.faults = slices.DeleteFunc(strings.Split(*given, ","), isUnsupported)
 	}
 	slices.Sort(o.faults)
 	for _, each := range o.faults {
@@ -246,57 +253,56 @@ func drawn() *Cluster {
 		fmt.Fprintln(os.Stderr, "judge: no such kind:", o.kind)
 		os.Exit(2)
 	}
-	// Only agents with a disk begin a ring by --new, and they stay the majority then.
-	o.join = (*mode == "yes" || *mode == "" && join) && 2*o.bare < o.nodes
+	// --new requires a persistent agent, and persistent agents must then remain the majority.
+	o.join = (*mode == "yes" || *mode == "" && join) && 2*o.ephemeral < o.nodes
 	if slices.Contains(o.faults, "ring") {
 		o.spares = 3
 	}
 	name := fmt.Sprintf("%s-%d-%s", o.kind, o.seed, time.Now().Format("150405"))
-	folder := whole(filepath.Join(*out, name))
+	folder := absolutePath(filepath.Join(*out, name))
 	must(os.MkdirAll(folder, 0o755))
-	o.murmur, o.share = whole(o.murmur), whole(o.share)
+	o.murmur, o.share = absolutePath(o.murmur), absolutePath(o.share)
 	if o.released != "" {
-		o.released = whole(o.released)
+		o.released = absolutePath(o.released)
 	}
-	c := &Cluster{Hosts: Hosts{fmt.Sprintf("10.77.%d.", *net)}, options: o, dir: folder, shim: whole(*shim)}
+	c := &Cluster{Hosts: Hosts{fmt.Sprintf("10.77.%d.", *net)}, options: o, dir: folder, clockLibrary: absolutePath(*clockLibrary)}
 	c.rate = o.rate
 	return c
 }
 
-// whole is a path that means the same in every folder.
-func whole(path string) string {
+func absolutePath(path string) string {
 	found, err := filepath.Abs(path)
 	must(err)
 	return found
 }
 
 var workloads = map[string]func(*Cluster, *Progress) Workload{
-	"texts":  func(c *Cluster, p *Progress) Workload { return newTexts(c, p) },
+	"texts":  func(c *Cluster, p *Progress) Workload { return newRegisters(c, p) },
 	"locks":  func(c *Cluster, p *Progress) Workload { return newLocks(c, p) },
 	"rows":   func(c *Cluster, p *Progress) Workload { return newRows(c, p) },
-	"shares": func(c *Cluster, p *Progress) Workload { return newShares(c, p) },
+	"shares": func(c *Cluster, p *Progress) Workload { return newShards(c, p) },
 }
 
 func run(c *Cluster) int {
 	o := c.options
-	fmt.Printf("kind %s, seed %d, %.0f requests a second, %d agents of which %d keep nothing, lock ttl %d ms, encrypted: %v, faults: %s, %d s, in %s\n",
-		o.kind, o.seed, o.rate, o.nodes, o.bare, o.ttl, o.join, strings.Join(o.faults, " "), o.seconds, filepath.Base(c.dir))
+	fmt.Printf("kind %s, seed %d, %.0f requests/s, %d agents (%d ephemeral), lock ttl %d ms, encrypted: %v, faults: %s, %d s, in %s\n",
+		o.kind, o.seed, o.rate, o.nodes, o.ephemeral, o.ttl, o.join, strings.Join(o.faults, " "), o.seconds, filepath.Base(c.dir))
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	go func() {
 		<-stop
 		fmt.Println("stopped")
-		_ = syscall.Kill(-1, syscall.SIGKILL) // all processes of this run but the first
+		_ = syscall.Kill(-1, syscall.SIGKILL) // every process in this run's PID namespace except this one
 		_ = os.RemoveAll(c.dir)
 		os.Exit(130)
 	}()
-	furnish()
-	c.open(o.nodes, o.nodes+o.spares)
-	go late.watch()
+	mountPrivateFilesystems()
+	c.bootstrap(o.nodes, o.nodes+o.spares)
+	go stalls.watch()
 	progress := &Progress{}
 	load := workloads[o.kind](c, progress)
 	must(load.prepare())
-	c.say("", "ready")
+	c.logEvent("", "ready")
 	done := make(chan struct{})
 	var clients sync.WaitGroup
 	for id := range load.clients() {
@@ -304,32 +310,32 @@ func run(c *Cluster) int {
 	}
 	nemesis := newNemesis(c)
 	nemesis.run(time.Now().Add(time.Duration(o.seconds) * time.Second))
-	calm := nemesis.calm()
-	c.say("", "calm reached: %v", calm)
-	if calm != nil {
-		c.doctor()
+	recoveryErr := nemesis.healAll()
+	c.logEvent("", "recovery finished, error: %v", recoveryErr)
+	if recoveryErr != nil {
+		c.logDoctorReports()
 	}
 	time.Sleep(2 * time.Second)
 	end := now()
 	close(done)
 	clients.Wait()
 	load.finish()
-	violations := append(load.check(), c.broken...)
-	if calm != nil {
-		violations = append(violations, Violation{"two minutes after the last fault every agent is ready", calm.Error(), end})
+	violations := append(load.check(), c.violations...)
+	if recoveryErr != nil {
+		violations = append(violations, Violation{"every agent is ready within two minutes of the last fault", recoveryErr.Error(), end})
 	}
-	return c.report(load, progress, violations, calm, end)
+	return c.report(load, progress, violations, recoveryErr, end)
 }
 
-// doctor writes down what the agents say of a cluster that does not become well.
-func (c *Cluster) doctor() {
+// logDoctorReports logs each agent's `murmur doctor` output, to explain a failed recovery.
+func (c *Cluster) logDoctorReports() {
 	for _, node := range c.up() {
 		out, err := c.cli(node, "doctor")
-		c.say("", "doctor of %s: %s %v", node.name, strings.TrimSpace(out), err)
+		c.logEvent("", "doctor of %s: %s %v", node.name, strings.TrimSpace(out), err)
 	}
 }
 
-func (c *Cluster) report(load Workload, progress *Progress, violations []Violation, calm error, end int64) int {
+func (c *Cluster) report(load Workload, progress *Progress, violations []Violation, recoveryErr error, end int64) int {
 	o := c.options
 	counts := load.counts()
 	counts["answered"] = len(progress.ok)
@@ -341,19 +347,19 @@ func (c *Cluster) report(load Workload, progress *Progress, violations []Violati
 	}
 	seen := map[string]int{}
 	for _, each := range violations {
-		if seen[each.Promise]++; seen[each.Promise] <= 5 {
-			fmt.Printf("VIOLATION at %.3f: %s: %s\n", float64(each.At-c.began)/1e6, each.Promise, each.What)
+		if seen[each.Guarantee]++; seen[each.Guarantee] <= 5 {
+			fmt.Printf("VIOLATION at %.3f: %s: %s\n", float64(each.At-c.began)/1e6, each.Guarantee, each.What)
 		}
 	}
-	summary := Summary{o.kind, o.seed, o.rate, o.nodes, o.bare, o.ttl, o.join, o.seconds, o.faults, starts, counts, c.count, violations,
-		progress.gaps(c.log, end), float64(late.most.Load()) / 1000}
+	summary := Summary{o.kind, o.seed, o.rate, o.nodes, o.ephemeral, o.ttl, o.join, o.seconds, o.faults, starts, counts, c.count, violations,
+		progress.gaps(c.log, end), float64(stalls.longest.Load()) / 1000}
 	c.save("summary.json", summary)
 	c.save("events.json", c.log)
-	fmt.Printf("faults %v, counts %v, excused %v, violations %v, this process stood still for at most %d ms\n",
-		starts, counts, c.count, seen, late.most.Load()/1000)
-	note(filepath.Join(filepath.Dir(c.dir), "runs.jsonl"), summary)
+	fmt.Printf("faults %v, counts %v, exemptions %v, violations %v, longest stall of the judge %d ms\n",
+		starts, counts, c.count, seen, stalls.longest.Load()/1000)
+	appendSummary(filepath.Join(filepath.Dir(c.dir), "runs.jsonl"), summary)
 	if o.keep {
-		c.keep()
+		c.saveDisks()
 	}
 	if len(violations) > 0 {
 		return 1
@@ -373,8 +379,8 @@ func (c *Cluster) save(name string, what any) {
 	must(json.NewEncoder(out).Encode(what))
 }
 
-// lines saves a history, one operation a line.
-func lines[T any](c *Cluster, name string, all []T) {
+// saveHistory writes a history as JSON Lines, one operation per line.
+func saveHistory[T any](c *Cluster, name string, all []T) {
 	file, err := os.Create(filepath.Join(c.dir, name))
 	must(err)
 	defer file.Close()
@@ -395,15 +401,16 @@ func isDone(done <-chan struct{}) bool {
 	}
 }
 
-func pause(done <-chan struct{}, span time.Duration) {
+func sleepUnlessDone(done <-chan struct{}, span time.Duration) {
 	select {
 	case <-done:
 	case <-time.After(span):
 	}
 }
 
-// anyNode picks an agent as a client does that has a list of them, and leaves out those that do not answer others.
-func anyNode(c *Cluster, rng *rand.Rand) *Node {
+// pickNode chooses a random running agent. Like a client with a list of endpoints, it avoids agents
+// with overdue responses if any other is available.
+func pickNode(c *Cluster, rng *rand.Rand) *Node {
 	for {
 		up := c.up()
 		quick := slices.DeleteFunc(slices.Clone(up), func(node *Node) bool { return node.slow.Load() > 0 })

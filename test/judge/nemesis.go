@@ -13,42 +13,42 @@ import (
 	"time"
 )
 
-// A fault begins at once, and gives back how it ends.
+// A fault injects a failure immediately and returns the function that heals it.
 type fault func(*Nemesis) (heal func())
 
 var faults = map[string]fault{
-	"kill":  killed,
-	"all":   ended,
-	"loop":  looped,
-	"stop":  stopped,
-	"part":  partitioned,
-	"loss":  lossy,
-	"clock": skewed,
-	"full":  filled,
-	"roll":  rolled,
-	"ring":  changed,
-	"empty": emptied,
-	// Begins when nothing else is wrong, and ends before anything else is.
-	"earlier": aged,
-	"release": exchanged,
-	"twin":    twinned,
-	// Not among those that the seed draws.
-	"alter": altered,
+	"kill":  killSome,
+	"all":   killAll,
+	"loop":  crashLoop,
+	"stop":  pauseAgents,
+	"part":  partitionNetwork,
+	"loss":  dropPackets,
+	"clock": skewClock,
+	"full":  fillDisks,
+	"roll":  rollingRestart,
+	"ring":  changeRing,
+	"empty": wipeDisk,
+	// Never overlaps with another fault.
+	"earlier": restoreStaleDisk,
+	"release": switchBuild,
+	"twin":    startTwin,
+	// Runs only if named in --faults; the seed never selects it.
+	"alter": alterReplication,
 }
 
-// Nemesis draws faults from its seed alone, so that a seed gives the same faults in the same order. When what
-// begins, and what the agents make of it, is real time and differs from run to run.
+// Nemesis injects faults. It chooses them from the seed, so a seed gives the same faults in the
+// same order. Their timing and the agents' reactions depend on real time and differ between runs.
 type Nemesis struct {
-	c    *Cluster
-	rng  *rand.Rand
-	deaf map[int]map[int]int // by host: the hosts that it does not hear, and how many faults say so
-	loss map[int]int
-	// Ring changes go on in the background: one at a time.
+	c       *Cluster
+	rng     *rand.Rand
+	blocked map[int]map[int]int // by receiver and sender: how many active faults block that link
+	loss    map[int]int
+	// A semaphore that allows one ring or disk change at a time. Changes finish in the background.
 	changing chan struct{}
 }
 
 func newNemesis(c *Cluster) *Nemesis {
-	return &Nemesis{c: c, rng: rand.New(rand.NewSource(c.options.seed)), deaf: map[int]map[int]int{},
+	return &Nemesis{c: c, rng: rand.New(rand.NewSource(c.options.seed)), blocked: map[int]map[int]int{},
 		loss: map[int]int{}, changing: make(chan struct{}, 1)}
 }
 
@@ -59,25 +59,25 @@ func (n *Nemesis) run(until time.Time) {
 		return
 	}
 	for time.Now().Before(until) {
-		time.Sleep(n.span(1000, 5000))
+		time.Sleep(n.randomDuration(1000, 5000))
 		count := 1
 		if n.rng.Intn(5) < 2 && len(kinds) > 1 {
 			count = 2
 		}
 		var heals []func()
 		chosen := n.rng.Perm(len(kinds))[:count]
-		if i := slices.IndexFunc(chosen, func(place int) bool { return n.isAlone(kinds[place]) }); i >= 0 {
+		if i := slices.IndexFunc(chosen, func(index int) bool { return n.isExclusive(kinds[index]) }); i >= 0 {
 			chosen, count = chosen[i:i+1], 1
 		}
-		for _, place := range chosen {
-			heals = append(heals, faults[kinds[place]](n))
+		for _, index := range chosen {
+			heals = append(heals, faults[kinds[index]](n))
 			if count == 2 {
-				time.Sleep(n.span(0, 1500))
+				time.Sleep(n.randomDuration(0, 1500))
 			}
 		}
-		lasts := n.span(1000, 20_000)
+		lasts := n.randomDuration(1000, 20_000)
 		if n.rng.Intn(2) == 0 {
-			lasts = n.span(300, 6000)
+			lasts = n.randomDuration(300, 6000)
 		}
 		if left := time.Until(until); lasts > left {
 			lasts = max(left, 0)
@@ -90,18 +90,19 @@ func (n *Nemesis) run(until time.Time) {
 	}
 }
 
-// isAlone says which faults come with no other. An agent that keeps nothing loses its vote for good when it ends: beside
-// a lost disk that may be the majority, which no page promises to survive.
-func (n *Nemesis) isAlone(kind string) bool {
-	return kind == "earlier" || kind == "empty" && n.c.options.bare > 0
+// isExclusive reports whether a fault must not overlap with another. An ephemeral agent loses its
+// acceptor state when it exits. Together with a lost disk, that could destroy a majority, which is
+// outside the documented guarantees.
+func (n *Nemesis) isExclusive(kind string) bool {
+	return kind == "earlier" || kind == "empty" && n.c.options.ephemeral > 0
 }
 
-func (n *Nemesis) span(least, most int) time.Duration {
+func (n *Nemesis) randomDuration(least, most int) time.Duration {
 	return time.Duration(least+n.rng.Intn(most-least+1)) * time.Millisecond
 }
 
-// victims are as a rule so few that a majority is left.
-func (n *Nemesis) victims() []*Node {
+// pickVictims chooses random running nodes: usually a minority, but sometimes any number.
+func (n *Nemesis) pickVictims() []*Node {
 	up := n.c.up()
 	slices.SortFunc(up, func(a, b *Node) int { return a.i - b.i })
 	n.rng.Shuffle(len(up), func(i, j int) { up[i], up[j] = up[j], up[i] })
@@ -112,7 +113,7 @@ func (n *Nemesis) victims() []*Node {
 	return up[:min(count, len(up))]
 }
 
-func names(nodes []*Node) string {
+func joinNames(nodes []*Node) string {
 	var all []string
 	for _, node := range nodes {
 		all = append(all, node.name)
@@ -122,10 +123,10 @@ func names(nodes []*Node) string {
 
 // ---- Processes ----
 
-func killed(n *Nemesis) func() { return n.kill("kill", n.victims()) }
+func killSome(n *Nemesis) func() { return n.kill("kill", n.pickVictims()) }
 
-// ended leaves nobody who could tell what was, as a power failure does, or a new release that is not rolled out.
-func ended(n *Nemesis) func() { return n.kill("all", n.c.up()) }
+// killAll stops every agent at once, as a power failure or a non-rolling upgrade would.
+func killAll(n *Nemesis) func() { return n.kill("all", n.c.up()) }
 
 func (n *Nemesis) kill(kind string, victims []*Node) func() {
 	if len(victims) == 0 {
@@ -133,10 +134,10 @@ func (n *Nemesis) kill(kind string, victims []*Node) func() {
 	}
 	soon := n.rng.Intn(3) == 0
 	signal := []syscall.Signal{syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM}[n.rng.Intn(3)]
-	n.c.say(kind, "%s at once: %v, started again at once: %v", names(victims), signal, soon)
+	n.c.logEvent(kind, "signal %s: %v, immediate restart: %v", joinNames(victims), signal, soon)
 	var ends sync.WaitGroup
 	for _, node := range victims {
-		ends.Go(func() { n.c.end(node, signal, 15*time.Second) })
+		ends.Go(func() { n.c.terminate(node, signal, 15*time.Second) })
 	}
 	ends.Wait()
 	again := func() {
@@ -149,84 +150,87 @@ func (n *Nemesis) kill(kind string, victims []*Node) func() {
 		return func() {}
 	}
 	return func() {
-		n.c.say("", "start %s", names(victims))
+		n.c.logEvent("", "start %s", joinNames(victims))
 		again()
 	}
 }
 
-// looped has agents crash again and again: several generations at one address, within the time in which one is missed.
-func looped(n *Nemesis) func() {
-	victims := n.victims()
+// crashLoop kills and restarts agents repeatedly, so that one address has several generations
+// within the failure detection time.
+func crashLoop(n *Nemesis) func() {
+	victims := n.pickVictims()
 	times := 2 + n.rng.Intn(3)
-	n.c.say("loop", "%s crash %d times", names(victims), times)
+	n.c.logEvent("loop", "%s crash %d times", joinNames(victims), times)
 	for range times {
 		for _, node := range victims {
 			n.c.kill(node)
 			_ = n.c.start(node)
 		}
-		time.Sleep(n.span(100, 4000))
+		time.Sleep(n.randomDuration(100, 4000))
 	}
 	return func() {}
 }
 
-func stopped(n *Nemesis) func() {
-	victims := n.victims()
-	n.c.say("stop", "SIGSTOP %s", names(victims))
+func pauseAgents(n *Nemesis) func() {
+	victims := n.pickVictims()
+	n.c.logEvent("stop", "SIGSTOP %s", joinNames(victims))
 	for _, node := range victims {
 		node.signal(syscall.SIGSTOP)
 	}
 	return func() {
-		n.c.say("", "SIGCONT %s", names(victims))
+		n.c.logEvent("", "SIGCONT %s", joinNames(victims))
 		for _, node := range victims {
 			node.signal(syscall.SIGCONT)
 		}
 	}
 }
 
-func rolled(n *Nemesis) func() {
+func rollingRestart(n *Nemesis) func() {
 	up := n.c.up()
-	n.c.say("roll", "rolling restart of %s", names(up))
+	n.c.logEvent("roll", "rolling restart of %s", joinNames(up))
 	for _, node := range up {
-		told := time.Now()
-		n.c.end(node, syscall.SIGTERM, 15*time.Second)
-		took := time.Since(told)
+		stoppedAt := time.Now()
+		n.c.terminate(node, syscall.SIGTERM, 15*time.Second)
+		took := time.Since(stoppedAt)
 		_ = n.c.start(node)
-		err := n.c.ready([]*Node{node}, 15*time.Second)
-		n.c.say("", "%s ended after %.1f s, and was ready after %.1f s: %v", node.name, took.Seconds(), time.Since(told).Seconds(), err)
+		err := n.c.awaitReady([]*Node{node}, 15*time.Second)
+		n.c.logEvent("", "%s exited after %.1f s and was ready after %.1f s, error: %v", node.name, took.Seconds(), time.Since(stoppedAt).Seconds(), err)
 	}
-	n.c.say("", "rolling restart is over")
+	n.c.logEvent("", "rolling restart finished")
 	return func() {}
 }
 
 // ---- The network ----
 
-func (n *Nemesis) cut(pairs [][2]int, by int) {
+// adjustBlocks adds `by` to the block count of each (receiver, sender) pair and updates the
+// filters.
+func (n *Nemesis) adjustBlocks(pairs [][2]int, by int) {
 	hosts := map[int]bool{}
 	for _, pair := range pairs {
 		to, from := pair[0], pair[1]
-		if n.deaf[to] == nil {
-			n.deaf[to] = map[int]int{}
+		if n.blocked[to] == nil {
+			n.blocked[to] = map[int]int{}
 		}
-		n.deaf[to][from] += by
-		if n.deaf[to][from] <= 0 {
-			delete(n.deaf[to], from)
+		n.blocked[to][from] += by
+		if n.blocked[to][from] <= 0 {
+			delete(n.blocked[to], from)
 		}
 		hosts[to] = true
 	}
 	for host := range hosts {
-		n.apply(host)
+		n.applyFilter(host)
 	}
 }
 
-func (n *Nemesis) apply(host int) {
-	deaf := map[int]bool{}
-	for from := range n.deaf[host] {
-		deaf[from] = true
+func (n *Nemesis) applyFilter(host int) {
+	blocked := map[int]bool{}
+	for from := range n.blocked[host] {
+		blocked[from] = true
 	}
-	must(n.c.filter(host, deaf, n.loss[host]))
+	must(n.c.filter(host, blocked, n.loss[host]))
 }
 
-func partitioned(n *Nemesis) func() {
+func partitionNetwork(n *Nemesis) func() {
 	var hosts []int
 	for _, node := range n.c.nodes {
 		if !node.gone {
@@ -250,12 +254,12 @@ func partitioned(n *Nemesis) func() {
 			}
 		}
 	case 2:
-		what = fmt.Sprintf("one-way: %d hears nobody", hosts[0])
+		what = fmt.Sprintf("one-way: %d receives no packets", hosts[0])
 		for _, b := range hosts[1:] {
 			pairs = append(pairs, [2]int{hosts[0], b})
 		}
 	case 3:
-		what = fmt.Sprintf("one-way: nobody hears %d", hosts[0])
+		what = fmt.Sprintf("one-way: all packets from %d are dropped", hosts[0])
 		for _, b := range hosts[1:] {
 			pairs = append(pairs, [2]int{b, hosts[0]})
 		}
@@ -279,37 +283,37 @@ func partitioned(n *Nemesis) func() {
 			}
 		}
 	}
-	n.c.say("part", "%s", what)
-	n.cut(pairs, 1)
+	n.c.logEvent("part", "%s", what)
+	n.adjustBlocks(pairs, 1)
 	return func() {
-		n.c.say("", "healed: %s", what)
-		n.cut(pairs, -1)
+		n.c.logEvent("", "healed: %s", what)
+		n.adjustBlocks(pairs, -1)
 	}
 }
 
-func lossy(n *Nemesis) func() {
-	share := 10 + n.rng.Intn(31)
+func dropPackets(n *Nemesis) func() {
+	percent := 10 + n.rng.Intn(31)
 	hosts := n.c.nodes
 	if n.rng.Intn(3) == 0 {
 		hosts = hosts[:1+n.rng.Intn(len(hosts))]
 	}
-	n.c.say("loss", "%d %% of all packets to %s are lost", share, names(hosts))
+	n.c.logEvent("loss", "%d %% of all packets to %s are lost", percent, joinNames(hosts))
 	set := func(to int) {
 		for _, node := range hosts {
 			n.loss[node.i] = to
-			n.apply(node.i)
+			n.applyFilter(node.i)
 		}
 	}
-	set(share)
+	set(percent)
 	return func() {
-		n.c.say("", "no packets are lost")
+		n.c.logEvent("", "packet loss ends")
 		set(0)
 	}
 }
 
 // ---- The host ----
 
-func skewed(n *Nemesis) func() {
+func skewClock(n *Nemesis) func() {
 	node := n.c.nodes[n.rng.Intn(n.c.options.nodes)]
 	by := time.Duration(1+n.rng.Intn(40)) * time.Second
 	if n.rng.Intn(2) == 0 {
@@ -318,22 +322,22 @@ func skewed(n *Nemesis) func() {
 	if n.rng.Intn(2) == 0 {
 		by = -by
 	}
-	n.c.say("clock", "the clock of %s is wrong by %v", node.name, by)
-	node.skew(by)
+	n.c.logEvent("clock", "the clock of %s is offset by %v", node.name, by)
+	node.setClockOffset(by)
 	return func() {
-		n.c.say("", "the clock of %s is right", node.name)
-		node.skew(n.c.usual(node))
+		n.c.logEvent("", "the clock of %s is restored", node.name)
+		node.setClockOffset(n.c.baseClockOffset(node))
 	}
 }
 
-func filled(n *Nemesis) func() {
-	victims := n.victims()
-	n.c.say("full", "the disk of %s is full", names(victims))
+func fillDisks(n *Nemesis) func() {
+	victims := n.pickVictims()
+	n.c.logEvent("full", "the disk of %s is full", joinNames(victims))
 	for _, node := range victims {
 		fill(node)
 	}
 	return func() {
-		n.c.say("", "the disk of %s has room", names(victims))
+		n.c.logEvent("", "the disk of %s has free space again", joinNames(victims))
 		for _, node := range victims {
 			_ = os.Remove(filepath.Join(node.dir, "fill"))
 		}
@@ -356,8 +360,9 @@ func fill(node *Node) {
 
 // ---- The ring ----
 
-// claim is for what changes the ring or a disk: one such thing at a time, for two lost disks may be more than the copies.
-func (n *Nemesis) claim() bool {
+// tryBeginChange acquires the semaphore for ring and disk changes. They run one at a time, because
+// two lost disks could hold more replicas of a row than the cluster can afford to lose.
+func (n *Nemesis) tryBeginChange() bool {
 	select {
 	case n.changing <- struct{}{}:
 		return true
@@ -366,24 +371,26 @@ func (n *Nemesis) claim() bool {
 	}
 }
 
-// replaced waits until a node has taken the place of another. If it does not, no further disk is lost.
-func (n *Nemesis) replaced(node *Node, what string) {
-	err := n.c.ready([]*Node{node}, 60*time.Second)
+// awaitReplacement waits until a node has replaced another. On failure it keeps the semaphore, so
+// that no further disk is destroyed.
+func (n *Nemesis) awaitReplacement(node *Node, what string) {
+	err := n.c.awaitReady([]*Node{node}, 60*time.Second)
 	if err == nil {
-		err = node.member(60 * time.Second)
+		err = node.awaitMembership(60 * time.Second)
 	}
 	if err == nil {
-		err = n.c.settled(60 * time.Second)
+		err = n.c.awaitSettled(60 * time.Second)
 	}
-	n.c.say("", "%s: %v", what, err)
+	n.c.logEvent("", "%s: %v", what, err)
 	if err == nil {
 		<-n.changing
 	}
 }
 
-// changed begins a change of the ring, which may take longer than the fault; what is under way is not disturbed by another.
-func changed(n *Nemesis) func() {
-	if !n.claim() {
+// changeRing starts a join, decommission or replacement, unless another change is in progress. The
+// change may outlast the fault.
+func changeRing(n *Nemesis) func() {
+	if !n.tryBeginChange() {
 		return func() {}
 	}
 	kind := n.rng.Intn(3)
@@ -396,47 +403,47 @@ func changed(n *Nemesis) func() {
 	}
 	up := n.c.up()
 	choice := n.rng.Intn(1 << 20)
-	n.c.renewCode()
+	n.c.refreshJoinToken()
 	release := func() { <-n.changing }
 	switch {
 	case spare != nil && (kind == 0 || len(up) <= n.c.options.nodes && kind == 1):
-		n.c.say("ring", "%s joins", spare.name)
+		n.c.logEvent("ring", "%s joins", spare.name)
 		must(n.c.start(spare))
 		go func() {
 			defer release()
-			err := n.c.ready([]*Node{spare}, 60*time.Second)
-			n.c.say("", "%s has joined: %v", spare.name, err)
+			err := n.c.awaitReady([]*Node{spare}, 60*time.Second)
+			n.c.logEvent("", "%s has joined: %v", spare.name, err)
 		}()
 	case len(up) > n.c.options.nodes:
 		leaver := up[choice%len(up)]
-		asked := up[(choice+1)%len(up)]
-		n.c.say("ring", "decommission %s", leaver.name)
+		coordinator := up[(choice+1)%len(up)]
+		n.c.logEvent("ring", "decommission %s", leaver.name)
 		go func() {
 			defer release()
 			body := fmt.Sprintf(`{"kind":"leave","node":"%s","force":false}`, leaver.name)
-			answer := asked.ask("POST", api+"/v1/changes", body, 5*time.Second)
+			reply := coordinator.request("POST", api+"/v1/changes", body, 5*time.Second)
 			leaver.mu.Lock()
-			leaver.leaves = answer.status == 202
+			leaver.isLeaving = reply.status == 202
 			leaver.mu.Unlock()
-			n.c.say("", "decommission %s: %d %s", leaver.name, answer.status, strings.TrimSpace(string(answer.body)))
+			n.c.logEvent("", "decommission %s: %d %s", leaver.name, reply.status, strings.TrimSpace(string(reply.body)))
 			for range 300 {
-				if time.Sleep(200 * time.Millisecond); answer.status != 202 || leaver.gone {
+				if time.Sleep(200 * time.Millisecond); reply.status != 202 || leaver.gone {
 					break
 				}
 			}
 		}()
 	case spare != nil:
 		victim := up[choice%len(up)]
-		n.c.say("ring", "%s dies for good, and %s replaces it", victim.name, spare.name)
+		n.c.logEvent("ring", "%s fails permanently, and %s replaces it", victim.name, spare.name)
 		victim.mu.Lock()
 		victim.gone = true
 		victim.mu.Unlock()
 		n.c.kill(victim)
-		if !victim.bare { // Others remove a member that kept nothing.
+		if !victim.ephemeral { // The cluster removes a dead ephemeral member by itself.
 			spare.extra = []string{"--replace", victim.name}
 		}
 		must(n.c.start(spare))
-		go n.replaced(spare, spare.name+" has replaced "+victim.name)
+		go n.awaitReplacement(spare, spare.name+" has replaced "+victim.name)
 	default:
 		release()
 	}
@@ -445,9 +452,10 @@ func changed(n *Nemesis) func() {
 
 // ---- Disks ----
 
-// oneOf picks an agent that runs, of those that keep nothing or of the others.
-func (n *Nemesis) oneOf(bare bool) *Node {
-	up := slices.DeleteFunc(n.c.up(), func(node *Node) bool { return node.bare != bare })
+// pickAgent chooses a running agent that is ephemeral or persistent, as requested. It may return
+// nil.
+func (n *Nemesis) pickAgent(ephemeral bool) *Node {
+	up := slices.DeleteFunc(n.c.up(), func(node *Node) bool { return node.ephemeral != ephemeral })
 	slices.SortFunc(up, func(a, b *Node) int { return a.i - b.i })
 	choice := n.rng.Intn(1 << 20)
 	if len(up) == 0 {
@@ -456,57 +464,60 @@ func (n *Nemesis) oneOf(bare bool) *Node {
 	return up[choice%len(up)]
 }
 
-// emptied has a host come back with an empty folder, as a new node in the place of the old one (docs/nodes.md).
-func emptied(n *Nemesis) func() {
-	victim := n.oneOf(false)
-	if victim == nil || !n.claim() {
+// wipeDisk restarts a host with an empty data directory, as a new node that replaces the old one
+// (docs/nodes.md).
+func wipeDisk(n *Nemesis) func() {
+	victim := n.pickAgent(false)
+	if victim == nil || !n.tryBeginChange() {
 		return func() {}
 	}
-	alone := n.isAlone("empty")
-	renew := n.renewal(victim)
-	if renew == nil || alone && n.c.settled(20*time.Second) != nil {
+	alone := n.isExclusive("empty")
+	renew := n.prepareSelfReplacement(victim)
+	if renew == nil || alone && n.c.awaitSettled(20*time.Second) != nil {
 		<-n.changing
 		return func() {}
 	}
-	n.c.say("empty", "%s loses its disk", victim.name)
+	n.c.logEvent("empty", "%s loses its disk", victim.name)
 	n.c.kill(victim)
 	return func() {
 		renew()
-		// A replacement that fails never gives up its claim.
+		// Bound the wait, because a failed replacement never releases the semaphore.
 		for end := time.Now().Add(2 * time.Minute); alone && len(n.changing) > 0 && time.Now().Before(end); {
 			time.Sleep(300 * time.Millisecond)
 		}
 	}
 }
 
-// renewal is what starts a host with an empty disk; nil if it does not say who it is.
-func (n *Nemesis) renewal(node *Node) func() {
-	var told struct{ HostID string }
-	if !node.ask("GET", api+"/v1/info", "", 3*time.Second).read(&told) {
+// prepareSelfReplacement returns a function that restarts the node with an empty disk and
+// --replace. It returns nil if the agent does not report its host ID.
+func (n *Nemesis) prepareSelfReplacement(node *Node) func() {
+	var info struct{ HostID string }
+	if !node.request("GET", api+"/v1/info", "", 3*time.Second).decode(&info) {
 		return nil
 	}
 	return func() {
-		must(os.RemoveAll(node.data()))
-		n.c.renewCode()
-		node.extra = []string{"--replace", told.HostID}
-		// Beside its like, an agent of the release that takes a place at the same address never votes on locks: it takes
-		// itself for an old copy of the disk before it.
-		node.old.Store(false)
-		n.c.say("", "%s starts with an empty disk", node.name)
+		must(os.RemoveAll(node.dataDir()))
+		n.c.refreshJoinToken()
+		node.extra = []string{"--replace", info.HostID}
+		// Use the current build. Among peers of the released build, a released agent that replaces
+		// a node at the same address mistakes its disk for a stale one and never votes on locks.
+		node.runsRelease.Store(false)
+		n.c.logEvent("", "%s starts with an empty disk", node.name)
 		_ = n.c.start(node)
-		go n.replaced(node, node.name+" has replaced itself")
+		go n.awaitReplacement(node, node.name+" has replaced itself")
 	}
 }
 
-// aged has a host come back with an earlier copy of its disk, and replaces it once it has what it lacked: until then it
-// serves, and it never votes again (docs/data.md, "Stale disks").
-func aged(n *Nemesis) func() {
-	victim := n.oneOf(false)
-	if victim == nil || !n.claim() {
+// restoreStaleDisk restarts a host from an older copy of its disk, and replaces the node once
+// repair has caught it up. Until then the node serves requests but does not vote (docs/data.md,
+// "Stale disks").
+func restoreStaleDisk(n *Nemesis) func() {
+	victim := n.pickAgent(false)
+	if victim == nil || !n.tryBeginChange() {
 		return func() {}
 	}
-	err := errors.Join(n.c.ready(n.c.up(), 20*time.Second), n.c.settled(20*time.Second))
-	renew := n.renewal(victim)
+	err := errors.Join(n.c.awaitReady(n.c.up(), 20*time.Second), n.c.awaitSettled(20*time.Second))
+	renew := n.prepareSelfReplacement(victim)
 	if err != nil || renew == nil {
 		<-n.changing
 		return func() {}
@@ -514,18 +525,18 @@ func aged(n *Nemesis) func() {
 	copied := fmt.Sprintf("/run/earlier-%s", victim.name)
 	must(os.RemoveAll(copied))
 	victim.signal(syscall.SIGSTOP)
-	err = command("", "", "cp", "-r", victim.data(), copied)
+	err = runCommand("", "", "cp", "-r", victim.dataDir(), copied)
 	victim.signal(syscall.SIGCONT)
 	must(err)
-	n.c.say("earlier", "the disk of %s is copied", victim.name)
+	n.c.logEvent("earlier", "the disk of %s is copied", victim.name)
 	return func() {
-		n.c.say("", "%s starts with that copy", victim.name)
+		n.c.logEvent("", "%s restarts with the stale disk", victim.name)
 		n.c.kill(victim)
-		must(os.RemoveAll(victim.data()))
-		must(command("", "", "cp", "-r", copied, victim.data()))
+		must(os.RemoveAll(victim.dataDir()))
+		must(runCommand("", "", "cp", "-r", copied, victim.dataDir()))
 		_ = n.c.start(victim)
-		err := errors.Join(n.c.ready(n.c.up(), 60*time.Second), n.c.compared(60*time.Second))
-		n.c.say("", "%s has what it lacked: %v", victim.name, err)
+		err := errors.Join(n.c.awaitReady(n.c.up(), 60*time.Second), n.c.repairAll(60*time.Second))
+		n.c.logEvent("", "%s has been repaired: %v", victim.name, err)
 		if err == nil {
 			n.c.kill(victim)
 			renew()
@@ -533,64 +544,66 @@ func aged(n *Nemesis) func() {
 	}
 }
 
-// twinned starts another copy with the name and address of one that is cut off, and does not know it.
-func twinned(n *Nemesis) func() {
-	node := n.oneOf(true)
-	// It loses a vote for good: beside a lost disk that may be the majority, which no page promises to survive.
+// startTwin cuts a running ephemeral agent off the network, and starts a second instance with the
+// same name and address.
+func startTwin(n *Nemesis) func() {
+	node := n.pickAgent(true)
+	// The cut-off agent's vote is lost permanently. Skip the fault during a disk change: the two
+	// together could destroy a majority, which is outside the documented guarantees.
 	if node == nil || node.pausedSince() != 0 || len(n.changing) > 0 {
 		return func() {}
 	}
-	n.c.say("twin", "%s is cut off, and another copy has its address", node.name)
+	n.c.logEvent("twin", "%s is cut off, and a new instance takes its address", node.name)
 	node.mu.Lock()
 	old := node.cmd
 	node.cmd = nil
 	node.mu.Unlock()
-	n.c.replug(node.i)
-	n.apply(node.i)
+	n.c.replaceHost(node.i)
+	n.applyFilter(node.i)
 	node.http.CloseIdleConnections()
 	_ = n.c.start(node)
 	return func() {
-		n.c.say("", "the earlier %s is killed", node.name)
+		n.c.logEvent("", "the old instance of %s is killed", node.name)
 		_ = old.Process.Kill()
 	}
 }
 
-// exchanged ends some agents, and starts them with the other build: an upgrade, and the way back.
-func exchanged(n *Nemesis) func() {
-	victims := n.victims()
-	n.c.say("release", "%s end, and start with the other build", names(victims))
+// switchBuild restarts some agents with the other build, to test upgrades and downgrades.
+func switchBuild(n *Nemesis) func() {
+	victims := n.pickVictims()
+	n.c.logEvent("release", "restart %s with the other build", joinNames(victims))
 	for _, node := range victims {
-		n.c.end(node, syscall.SIGTERM, 15*time.Second)
-		node.old.Store(!node.old.Load())
+		n.c.terminate(node, syscall.SIGTERM, 15*time.Second)
+		node.runsRelease.Store(!node.runsRelease.Load())
 		_ = n.c.start(node)
-		_ = n.c.ready([]*Node{node}, 15*time.Second)
+		_ = n.c.awaitReady([]*Node{node}, 15*time.Second)
 	}
 	return func() {}
 }
 
-// altered gives the rows another number of copies.
-func altered(n *Nemesis) func() {
-	copies := 1 + n.rng.Intn(3)
+// alterReplication sets the keyspace's replication factor to a random value.
+func alterReplication(n *Nemesis) func() {
+	replicationFactor := 1 + n.rng.Intn(3)
 	up := n.c.up()
 	if len(up) == 0 {
 		return func() {}
 	}
-	body := fmt.Sprintf(`{"kind":"alter","keyspace":"judge","replication":{"dc1":%d}}`, copies)
-	answer := up[n.rng.Intn(len(up))].ask("POST", api+"/v1/changes", body, 3*time.Second)
-	n.c.say("alter", "the rows are to have %d copies: %d", copies, answer.status)
+	body := fmt.Sprintf(`{"kind":"alter","keyspace":"judge","replication":{"dc1":%d}}`, replicationFactor)
+	reply := up[n.rng.Intn(len(up))].request("POST", api+"/v1/changes", body, 3*time.Second)
+	n.c.logEvent("alter", "set the replication factor to %d: status %d", replicationFactor, reply.status)
 	return func() {}
 }
 
-// calm ends all that may still be wrong.
-func (n *Nemesis) calm() error {
+// healAll removes all remaining faults and waits until every agent is ready.
+func (n *Nemesis) healAll() error {
 	for _, node := range n.c.nodes {
-		n.loss[node.i], n.deaf[node.i] = 0, nil
-		n.apply(node.i)
-		node.skew(n.c.usual(node))
+		n.loss[node.i], n.blocked[node.i] = 0, nil
+		n.applyFilter(node.i)
+		node.setClockOffset(n.c.baseClockOffset(node))
 		_ = os.Remove(filepath.Join(node.dir, "fill"))
 		node.signal(syscall.SIGCONT)
 	}
-	n.c.say("", "calm")
+	n.c.logEvent("", "all faults healed")
 	for _, node := range n.c.nodes {
 		node.mu.Lock()
 		isDown := node.cmd == nil && node.exited != nil && !node.gone
@@ -599,17 +612,17 @@ func (n *Nemesis) calm() error {
 			_ = n.c.start(node)
 		}
 	}
-	if n.c.frail() && n.c.options.bare < n.c.options.nodes && n.c.ready(n.c.up(), 30*time.Second) != nil && n.c.frozen() {
-		n.c.excuse("a ring whose members without a disk were killed waits until those with a disk start anew")
-		n.c.say("", "the agents with a disk start anew")
+	if n.c.hasEphemeralMajority() && n.c.options.ephemeral < n.c.options.nodes && n.c.awaitReady(n.c.up(), 30*time.Second) != nil && n.c.hasLostRingQuorum() {
+		n.c.exempt("a ring that lost its ephemeral majority is unavailable until the persistent agents are reset")
+		n.c.logEvent("", "reset the persistent agents")
 		for _, node := range n.c.up() {
-			if !node.bare {
+			if !node.ephemeral {
 				n.c.kill(node)
-				must(os.RemoveAll(node.data()))
+				must(os.RemoveAll(node.dataDir()))
 				node.extra = nil
 				_ = n.c.start(node)
 			}
 		}
 	}
-	return n.c.ready(n.c.up(), 120*time.Second)
+	return n.c.awaitReady(n.c.up(), 120*time.Second)
 }

@@ -14,12 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each agent lives in a network namespace of its own, and so does the bridge between them: nothing outside of
-// these namespaces changes. Clients open their sockets inside the namespace of the agent that they ask, and so reach it
-// over loopback, as programs on its host do.
+// Each agent has its own network namespace, and so does the bridge that connects them, so the
+// machine's network is never changed. Clients open their sockets inside the target agent's
+// namespace and reach it over loopback, like applications on the same host.
 
-// inside runs f on a thread that is in the namespace; sockets and processes that f makes stay there.
-func inside(ns string, f func() error) error {
+// inNamespace runs f on a thread in the network namespace ns. Sockets and processes that f creates
+// stay in that namespace.
+func inNamespace(ns string, f func() error) error {
 	runtime.LockOSThread()
 	own, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
@@ -39,14 +40,14 @@ func inside(ns string, f func() error) error {
 	}
 	result := f()
 	if err := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err != nil {
-		return err // The thread stays locked, and ends with its goroutine.
+		return err // The thread stays locked, so it exits with its goroutine.
 	}
 	runtime.UnlockOSThread()
 	return result
 }
 
-func command(ns, input string, words ...string) error {
-	cmd := exec.Command(words[0], words[1:]...)
+func runCommand(ns, input string, args ...string) error {
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdin = strings.NewReader(input)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -55,10 +56,10 @@ func command(ns, input string, words ...string) error {
 	if ns == "" {
 		err = run()
 	} else {
-		err = inside(ns, run)
+		err = inNamespace(ns, run)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, out.String())
+		return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out.String())
 	}
 	return nil
 }
@@ -70,7 +71,7 @@ func must(err error) {
 	}
 }
 
-// Hosts is the network of one run, by the beginning of its addresses, such as 10.77.0.
+// Hosts is the virtual network of one run. The subnet is an address prefix such as "10.77.0.".
 type Hosts struct{ subnet string }
 
 const bridge = "bridge"
@@ -78,53 +79,54 @@ const bridge = "bridge"
 func (h Hosts) ns(i int) string { return fmt.Sprintf("n%d", i) }
 func (h Hosts) ip(i int) string { return fmt.Sprintf("%s%d", h.subnet, i) }
 
-func (h Hosts) build(count int) {
-	must(command("", "", "ip", "netns", "add", bridge))
-	must(command(bridge, "", "ip", "link", "add", "br0", "type", "bridge"))
-	must(command(bridge, "", "ip", "link", "set", "br0", "up"))
+func (h Hosts) createNetwork(count int) {
+	must(runCommand("", "", "ip", "netns", "add", bridge))
+	must(runCommand(bridge, "", "ip", "link", "add", "br0", "type", "bridge"))
+	must(runCommand(bridge, "", "ip", "link", "set", "br0", "up"))
 	for i := 1; i <= count; i++ {
-		h.plug(i)
+		h.addHost(i)
 	}
 }
 
-func (h Hosts) plug(i int) {
+func (h Hosts) addHost(i int) {
 	ns, port := h.ns(i), fmt.Sprintf("p%d", i)
-	must(command("", "", "ip", "netns", "add", ns))
-	must(command(bridge, "", "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", ns))
-	must(command(bridge, "", "ip", "link", "set", port, "master", "br0", "up"))
-	must(command(ns, "", "ip", "link", "set", "lo", "up"))
-	must(command(ns, "", "ip", "addr", "add", h.ip(i)+"/24", "dev", "eth0"))
-	must(command(ns, "", "ip", "link", "set", "eth0", "up"))
-	must(command(ns, "table inet judge { chain in { type filter hook input priority 0; policy accept; }\n}\n", "nft", "-f", "-"))
+	must(runCommand("", "", "ip", "netns", "add", ns))
+	must(runCommand(bridge, "", "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", ns))
+	must(runCommand(bridge, "", "ip", "link", "set", port, "master", "br0", "up"))
+	must(runCommand(ns, "", "ip", "link", "set", "lo", "up"))
+	must(runCommand(ns, "", "ip", "addr", "add", h.ip(i)+"/24", "dev", "eth0"))
+	must(runCommand(ns, "", "ip", "link", "set", "eth0", "up"))
+	must(runCommand(ns, "table inet judge { chain in { type filter hook input priority 0; policy accept; }\n}\n", "nft", "-f", "-"))
 }
 
-// replug gives the address of a host to a new one. What runs on the old one reaches nobody any more.
-func (h Hosts) replug(i int) {
+// replaceHost gives a host's address to a new host. Processes on the old host keep running, but are
+// cut off from the network.
+func (h Hosts) replaceHost(i int) {
 	port := fmt.Sprintf("p%d", i)
-	must(command(bridge, "", "ip", "link", "set", port, "nomaster", "down"))
-	must(command(bridge, "", "ip", "link", "set", port, "name", fmt.Sprintf("old%d", now()%1e9)))
-	must(command("", "", "ip", "netns", "delete", h.ns(i)))
-	h.plug(i)
+	must(runCommand(bridge, "", "ip", "link", "set", port, "nomaster", "down"))
+	must(runCommand(bridge, "", "ip", "link", "set", port, "name", fmt.Sprintf("old%d", now()%1e9)))
+	must(runCommand("", "", "ip", "netns", "delete", h.ns(i)))
+	h.addHost(i)
 }
 
-// filter makes a host deaf to some others, and loses a share of all that it receives.
-func (h Hosts) filter(i int, deaf map[int]bool, loss int) error {
+// filter makes host i drop all packets from the blocked hosts, and `loss` percent of the rest.
+func (h Hosts) filter(i int, blocked map[int]bool, loss int) error {
 	rules := "flush chain inet judge in\n"
-	for j := range deaf {
+	for j := range blocked {
 		rules += fmt.Sprintf("add rule inet judge in ip saddr %s drop\n", h.ip(j))
 	}
 	if loss > 0 {
 		rules += fmt.Sprintf("add rule inet judge in iifname \"eth0\" numgen random mod 100 < %d drop\n", loss)
 	}
-	return command(h.ns(i), rules, "nft", "-f", "-")
+	return runCommand(h.ns(i), rules, "nft", "-f", "-")
 }
 
-// client speaks HTTP from inside of a namespace.
+// client returns an HTTP client that connects from inside host i's namespace.
 func (h Hosts) client(i int) *http.Client {
 	ns := h.ns(i)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		var conn net.Conn
-		err := inside(ns, func() (err error) {
+		err := inNamespace(ns, func() (err error) {
 			dialer := net.Dialer{Timeout: 3 * time.Second}
 			conn, err = dialer.DialContext(ctx, network, address)
 			return err
@@ -134,7 +136,7 @@ func (h Hosts) client(i int) *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 8, IdleConnTimeout: 20 * time.Second}}
 }
 
-// now is the monotonic clock of the machine in microseconds: the same for all processes.
+// now returns the machine's monotonic clock in microseconds. All processes share this clock.
 func now() int64 {
 	var at unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &at)

@@ -15,60 +15,61 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Rows at QUORUM (docs/data.md): "a read sees every earlier write", and "never returns an older version than an earlier
-// read did", so each key is a linearizable register, whoever writes it through whichever agent. Writes to keys that begin
-// with s name the newest version that their client has seen; all do where replicas of the released build take part, for
-// those may hide a write without it ("Clocks and rows").
+// Rows is the workload that reads and writes rows at QUORUM (docs/data.md). Each key must be a
+// linearizable register, across all clients and coordinators. Writes to keys that start with "s"
+// pass the newest timestamp seen so far as `seen`. With the release fault all keys do, because
+// replicas of the released build can lose a write without it under clock skew.
 type Rows struct {
 	c        *Cluster
 	progress *Progress
 	fence    *Fence
 	mu       sync.Mutex
 	ops      []RowOp
-	seen     map[string]Stamp
+	seen     map[string]Timestamp
 	next     int
 	began    time.Time
 	errors   map[string]int
 }
 
-// Stamp orders versions; the zero value is that of a row that never was.
-type Stamp struct {
+// Timestamp orders the versions of a row. The zero value means that the row has no version.
+type Timestamp struct {
 	Millis, Counter int64
 	Host            string
 }
 
-func stampOf(text string) Stamp {
+func parseTimestamp(text string) Timestamp {
 	moment, host, _ := strings.Cut(text, "@")
 	millis, counter, _ := strings.Cut(moment, ".")
-	var s Stamp
+	var s Timestamp
 	s.Millis, _ = strconv.ParseInt(millis, 10, 64)
 	s.Counter, _ = strconv.ParseInt(counter, 10, 64)
 	s.Host = host
 	return s
 }
 
-func (s Stamp) compare(o Stamp) int {
+func (s Timestamp) compare(o Timestamp) int {
 	return cmp.Or(cmp.Compare(s.Millis, o.Millis), cmp.Compare(s.Counter, o.Counter), strings.Compare(s.Host, o.Host))
 }
 
-func (s Stamp) moment() string { return fmt.Sprintf("%d.%d", s.Millis, s.Counter) }
+func (s Timestamp) clockTime() string { return fmt.Sprintf("%d.%d", s.Millis, s.Counter) }
 
+// RowOp is one operation in the history of the rows workload.
 type RowOp struct {
-	Node  string `json:"node"`
-	Key   string `json:"key"`
-	Kind  string `json:"kind"` // read, put or delete
-	Value string `json:"value"`
-	Level string `json:"level,omitempty"`
-	Stamp Stamp  `json:"stamp"`
-	Call  int64  `json:"call"`
-	Ret   int64  `json:"ret"`
-	// yes, nothing where the answer said that nothing was done, or open where nobody knows.
+	Node  string    `json:"node"`
+	Key   string    `json:"key"`
+	Kind  string    `json:"kind"` // read, put or delete
+	Value string    `json:"value"`
+	Level string    `json:"level,omitempty"`
+	Stamp Timestamp `json:"stamp"`
+	Call  int64     `json:"call"`
+	Ret   int64     `json:"ret"`
+	// The outcome: "yes" (applied), "nothing" (certainly not applied) or "open" (unknown).
 	Done string `json:"done"`
-	// Why the answer said so, or which released build did.
+	// The error code of a failed write.
 	Why string `json:"why,omitempty"`
 }
 
-type rowAnswer struct {
+type rowResponse struct {
 	Found       bool
 	Value       string
 	Stamp, Seen string
@@ -77,45 +78,45 @@ type rowAnswer struct {
 }
 
 func newRows(c *Cluster, progress *Progress) *Rows {
-	return &Rows{c: c, progress: progress, fence: newFence(c, progress), seen: map[string]Stamp{}, began: time.Now(), errors: map[string]int{}}
+	return &Rows{c: c, progress: progress, fence: newFence(c, progress), seen: map[string]Timestamp{}, began: time.Now(), errors: map[string]int{}}
 }
 
 func createKeyspace(c *Cluster) error {
 	first := c.nodes[0]
-	answer := first.ask("POST", api+"/v1/changes", `{"kind":"create","keyspace":"judge","replication":{"dc1":3}}`, 5*time.Second)
-	if answer.status != 202 {
-		return fmt.Errorf("create: %d %s", answer.status, answer.body)
+	reply := first.request("POST", api+"/v1/changes", `{"kind":"create","keyspace":"judge","replication":{"dc1":3}}`, 5*time.Second)
+	if reply.status != 202 {
+		return fmt.Errorf("create: %d %s", reply.status, reply.body)
 	}
 	for range 100 {
-		well := 0
+		readyCount := 0
 		for _, node := range c.up() {
-			if node.ask("GET", api+"/v1/kv/judge/none", "", 3*time.Second).status == 200 {
-				well++
+			if node.request("GET", api+"/v1/kv/judge/none", "", 3*time.Second).status == 200 {
+				readyCount++
 			}
 		}
-		if well == len(c.up()) {
+		if readyCount == len(c.up()) {
 			return nil
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
-	return fmt.Errorf("the keyspace does not become ready")
+	return fmt.Errorf("the keyspace did not become ready")
 }
 
 func (r *Rows) prepare() error { return createKeyspace(r.c) }
-func (r *Rows) clients() int   { return 8 * r.c.times() }
+func (r *Rows) clients() int   { return 8 * r.c.scale() }
 
 func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
 	if id%4 == 0 {
-		r.fence.guarded(rng, done)
+		r.fence.runClient(rng, done)
 		return
 	}
-	for r.c.turn(done, rng); !isDone(done); r.c.turn(done, rng) {
-		// New keys now and then, so that the history of each is short enough to be checked.
-		key := fmt.Sprintf("%d-%d", int(time.Since(r.began).Seconds())/15, rng.Intn(2*r.c.times()))
+	for r.c.awaitTurn(done, rng); !isDone(done); r.c.awaitTurn(done, rng) {
+		// Switch to new keys periodically, so that each key's history stays short enough to check.
+		key := fmt.Sprintf("%d-%d", int(time.Since(r.began).Seconds())/15, rng.Intn(2*r.c.scale()))
 		if rng.Intn(3) == 0 || slices.Contains(r.c.options.faults, "release") {
 			key = "s" + key
 		}
-		node := anyNode(r.c, rng)
+		node := pickNode(r.c, rng)
 		switch rng.Intn(20) {
 		case 0:
 			r.write(node, key, "delete")
@@ -127,25 +128,25 @@ func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
 	}
 }
 
-// failed counts why a request failed.
-func (r *Rows) failed(answer Answer) string {
-	var told rowAnswer
-	_ = json.Unmarshal(answer.body, &told)
-	why := told.Error.Code
-	if answer.err != nil {
-		why = "no answer"
+// countFailure counts a failed request by cause and returns its error code.
+func (r *Rows) countFailure(reply Response) string {
+	var parsed rowResponse
+	_ = json.Unmarshal(reply.body, &parsed)
+	why := parsed.Error.Code
+	if reply.err != nil {
+		why = "no response"
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.errors[why]++
-	return told.Error.Code
+	return parsed.Error.Code
 }
 
 func (r *Rows) add(op RowOp, seen string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ops = append(r.ops, op)
-	if at := stampOf(seen); at.compare(r.seen[op.Key]) > 0 {
+	if at := parseTimestamp(seen); at.compare(r.seen[op.Key]) > 0 {
 		r.seen[op.Key] = at
 	}
 }
@@ -158,23 +159,23 @@ func (r *Rows) write(node *Node, key, kind string) {
 		op.Value = fmt.Sprintf("v%d", r.next)
 	}
 	if seen := r.seen[key]; key[0] == 's' && seen.Millis > 0 {
-		at += "?seen=" + seen.moment()
+		at += "?seen=" + seen.clockTime()
 	}
 	r.mu.Unlock()
 	op.Call = now()
-	answer := node.ask(map[string]string{"put": "PUT", "delete": "DELETE"}[kind], at, op.Value, 6*time.Second)
+	reply := node.request(map[string]string{"put": "PUT", "delete": "DELETE"}[kind], at, op.Value, 6*time.Second)
 	op.Ret = now()
-	var told rowAnswer
-	if answer.read(&told) {
-		op.Stamp = stampOf(told.Stamp)
-		r.progress.succeeded()
-		r.add(op, told.Seen)
+	var parsed rowResponse
+	if reply.decode(&parsed) {
+		op.Stamp = parseTimestamp(parsed.Stamp)
+		r.progress.recordSuccess()
+		r.add(op, parsed.Seen)
 		return
 	}
-	op.Why = r.failed(answer)
-	isNothing := op.Why == "kv.unavailable" || answer.refused()
-	op.Done, op.Ret = "open", open
-	if isNothing {
+	op.Why = r.countFailure(reply)
+	isNotApplied := op.Why == "kv.unavailable" || reply.wasNotExecuted()
+	op.Done, op.Ret = "open", never
+	if isNotApplied {
 		op.Done = "nothing"
 	}
 	r.add(op, "")
@@ -182,16 +183,16 @@ func (r *Rows) write(node *Node, key, kind string) {
 
 func (r *Rows) read(node *Node, key, level string) {
 	op := RowOp{Node: node.name, Key: key, Kind: "read", Done: "yes", Level: level, Call: now()}
-	answer := node.ask("GET", api+"/v1/kv/judge/"+key+"?level="+level, "", 6*time.Second)
+	reply := node.request("GET", api+"/v1/kv/judge/"+key+"?level="+level, "", 6*time.Second)
 	op.Ret = now()
-	var told rowAnswer
-	if !answer.read(&told) {
-		r.failed(answer)
+	var parsed rowResponse
+	if !reply.decode(&parsed) {
+		r.countFailure(reply)
 		return
 	}
-	r.progress.succeeded()
-	op.Value, op.Stamp = told.Value, stampOf(told.Stamp)
-	r.add(op, told.Seen)
+	r.progress.recordSuccess()
+	op.Value, op.Stamp = parsed.Value, parseTimestamp(parsed.Stamp)
+	r.add(op, parsed.Seen)
 }
 
 func (r *Rows) finish() {
@@ -220,20 +221,20 @@ var rowRegister = porcupine.Model{
 	},
 	DescribeOperation: func(input, output any) string {
 		op := input.(RowOp)
-		return fmt.Sprintf("%s %s %s %s %v", op.Node, op.Kind, op.Value, op.Stamp.moment(), output)
+		return fmt.Sprintf("%s %s %s %s %v", op.Node, op.Kind, op.Value, op.Stamp.clockTime(), output)
 	},
 }
 
 func (r *Rows) check() []Violation {
-	lines(r.c, "history.jsonl", r.ops)
+	saveHistory(r.c, "history.jsonl", r.ops)
 	by := map[string][]RowOp{}
 	for _, op := range r.ops {
 		by[op.Key] = append(by[op.Key], op)
 	}
 	var found []Violation
 	for key, ops := range by {
-		found = append(found, r.stamps(key, ops)...)
-		// A write that may have failed, and whose value nobody read, explains nothing.
+		found = append(found, r.checkTimestamps(key, ops)...)
+		// Omit failed writes whose value was never read: they cannot affect linearizability.
 		isRead := map[string]bool{"": true}
 		for _, op := range ops {
 			isRead[op.Value] = isRead[op.Value] || op.Kind == "read"
@@ -244,12 +245,12 @@ func (r *Rows) check() []Violation {
 				history = append(history, porcupine.Operation{ClientId: i, Input: op, Call: op.Call, Output: op.Done, Return: op.Ret})
 			}
 			if op.Done == "nothing" && op.Value != "" && isRead[op.Value] {
-				found = append(found, Violation{"a write of which nothing was done is never read", textOf(op), op.Call})
+				found = append(found, Violation{"a write reported as not applied is never read", toJSON(op), op.Call})
 			}
 		}
 		result, info := porcupine.CheckOperationsVerbose(rowRegister, history, 15*time.Second)
 		if result == porcupine.Unknown {
-			r.c.excuse("a key with more operations at a time than could be checked")
+			r.c.exempt("the linearizability check of a key timed out")
 		}
 		if result == porcupine.Illegal {
 			_ = porcupine.VisualizePath(rowRegister, info, r.c.dir+"/"+key+".html")
@@ -259,8 +260,8 @@ func (r *Rows) check() []Violation {
 	return append(found, r.fence.check()...)
 }
 
-// stamps judges one key by its versions.
-func (r *Rows) stamps(key string, ops []RowOp) []Violation {
+// checkTimestamps checks that the timestamps of one key's operations agree with real-time order.
+func (r *Rows) checkTimestamps(key string, ops []RowOp) []Violation {
 	var found []Violation
 	written := map[string]bool{"": true}
 	for _, op := range ops {
@@ -282,24 +283,24 @@ func (r *Rows) stamps(key string, ops []RowOp) []Violation {
 			continue
 		}
 		if !written[op.Value] {
-			found = append(found, Violation{"a read returns what was written", textOf(op), op.Call})
+			found = append(found, Violation{"a read returns what was written", toJSON(op), op.Call})
 		}
 		if op.Stamp.compare(newest.Stamp) >= 0 {
 			continue
 		}
-		// The mark of a deletion may be forgotten: then nothing is there, as before.
-		if op.Kind == "read" && op.Stamp == (Stamp{}) && newest.Value == "" {
-			r.c.excuse("a row that was never there, after a deletion whose mark is forgotten")
+		// After a tombstone is purged, a read returns no timestamp at all.
+		if op.Kind == "read" && op.Stamp == (Timestamp{}) && newest.Value == "" {
+			r.c.exempt("a deleted row has no timestamp once its tombstone is purged")
 			continue
 		}
-		promise := "a read at QUORUM never returns an older version than an earlier read or write"
+		guarantee := "a read at QUORUM never returns an older version than an earlier read or write"
 		if op.Kind != "read" {
-			promise = "a write comes after all that was answered before it"
+			guarantee = "a write is ordered after all operations that completed before it"
 			if key[0] == 's' {
-				promise = "a write with `seen` comes after it"
+				guarantee = "a write with `seen` is ordered after that timestamp"
 			}
 		}
-		found = append(found, Violation{promise, textOf(op) + " after " + textOf(newest), op.Call})
+		found = append(found, Violation{guarantee, toJSON(op) + " after " + toJSON(newest), op.Call})
 	}
 	return found
 }

@@ -18,53 +18,53 @@ import (
 	"time"
 )
 
-// Bytes of a value.
-const value = 100
+const valueBytes = 100
 
-// One request through the member of this place. The row is one of those that the bench wrote before.
+// request sends one request through the member with this index, for a row written beforehand.
 type request func(member int, row int)
 
-// Clients that each ask again as soon as they were answered. The first requests do not count, for connections,
-// caches and compilers. Prints one JSON object, with times in milliseconds.
-func load(words []string) {
+// load runs closed-loop clients: each sends its next request as soon as it has a response. The
+// first requests only warm up connections, caches and JIT compilers. It prints one JSON object,
+// with times in milliseconds.
+func load(args []string) {
 	flags := flag.NewFlagSet("load", flag.ExitOnError)
-	kind := flags.String("kind", "http", "http, etcd, or gateway: etcd's own for JSON")
-	what := flags.String("what", "", "read, write, or get: the very URL")
-	endpoints := flags.String("endpoints", "", "URLs, with commas between; rows are found behind them")
-	pids := flags.String("pids", "", "processes of the servers, with commas between")
-	query := flags.String("query", "", "what follows each URL over http")
-	clients := flags.Int("clients", 1, "requests at a time")
-	rows := flags.Int("rows", 1, "rows, of which each request takes one")
-	before := flags.Int("before", 0, "requests that do not count")
-	count := flags.Int("count", 1, "requests that do")
-	check(flags.Parse(words))
+	kind := flags.String("kind", "http", "http, etcd, or gateway (etcd's JSON gateway)")
+	what := flags.String("what", "", "read, write, or get (fetch the endpoint URL itself)")
+	endpoints := flags.String("endpoints", "", "comma-separated URLs, to which row keys are appended")
+	pids := flags.String("pids", "", "comma-separated PIDs of the servers")
+	query := flags.String("query", "", "query string for -kind http")
+	clients := flags.Int("clients", 1, "number of concurrent requests")
+	rows := flags.Int("rows", 1, "number of distinct rows")
+	before := flags.Int("before", 0, "number of warm-up requests")
+	count := flags.Int("count", 1, "number of measured requests")
+	check(flags.Parse(args))
 
 	urls := strings.Split(*endpoints, ",")
-	ask := overHttp(urls, *what, *query, *clients)
+	send := newHTTPRequest(urls, *what, *query, *clients)
 	if *kind == "etcd" {
-		ask = overEtcd(urls, *what)
+		send = newEtcdRequest(urls, *what)
 	} else if *kind == "gateway" {
-		ask = overGateway(urls, *clients)
+		send = newGatewayRequest(urls, *clients)
 	}
-	crowd := func(count int) []time.Duration { return askAll(ask, len(urls), *clients, *rows, count) }
-	crowd(*before)
-	from, servers, own := time.Now(), spentBy(*pids), spentHere()
-	times := crowd(*count)
-	long := time.Since(from)
-	servers, own = spentBy(*pids)-servers, spentHere()-own
+	run := func(count int) []time.Duration { return runClients(send, len(urls), *clients, *rows, count) }
+	run(*before)
+	from, servers, own := time.Now(), processCPUTime(*pids), ownCPUTime()
+	times := run(*count)
+	elapsed := time.Since(from)
+	servers, own = processCPUTime(*pids)-servers, ownCPUTime()-own
 
 	sort.Slice(times, func(i, j int) bool { return times[i] < times[j] })
 	check(json.NewEncoder(os.Stdout).Encode(map[string]float64{
-		"rate":    float64(*count) / long.Seconds(),
+		"rate":    float64(*count) / elapsed.Seconds(),
 		"p50":     millis(times[*count/2]),
 		"p99":     millis(times[*count*99/100]),
 		"spent":   millis(servers) / float64(*count),
-		"clients": own.Seconds() / long.Seconds() / float64(runtime.NumCPU()),
+		"clients": own.Seconds() / elapsed.Seconds() / float64(runtime.NumCPU()),
 	}))
 }
 
-// Returns how long each request took.
-func askAll(ask request, members int, clients int, rows int, count int) []time.Duration {
+// runClients sends count requests from concurrent clients and returns the latency of each.
+func runClients(send request, members int, clients int, rows int, count int) []time.Duration {
 	times := make([]time.Duration, count)
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -73,13 +73,13 @@ func askAll(ask request, members int, clients int, rows int, count int) []time.D
 		go func(i int) {
 			defer all.Done()
 			for {
-				place := int(next.Add(1)) - 1
-				if place >= count {
+				index := int(next.Add(1)) - 1
+				if index >= count {
 					return
 				}
 				from := time.Now()
-				ask(i%members, place*7919%rows)
-				times[place] = time.Since(from)
+				send(i%members, index*7919%rows)
+				times[index] = time.Since(from)
 			}
 		}(i)
 	}
@@ -87,76 +87,76 @@ func askAll(ask request, members int, clients int, rows int, count int) []time.D
 	return times
 }
 
-func overEtcd(urls []string, what string) request {
-	// A client of its own for each member: one for all would spread its requests by itself.
-	asks := make([]func(string), len(urls))
-	text := strings.Repeat("v", value)
+func newEtcdRequest(urls []string, what string) request {
+	// Use one client per member, because a shared client would balance requests by itself.
+	senders := make([]func(string), len(urls))
+	text := strings.Repeat("v", valueBytes)
 	for i, url := range urls {
-		client := clientOf(url)
-		asks[i] = func(key string) {
+		client := newEtcdClient(url)
+		senders[i] = func(key string) {
 			_, err := client.Put(context.Background(), key, text)
 			check(err)
 		}
 		if what == "read" {
-			asks[i] = func(key string) {
-				answer, err := client.Get(context.Background(), key)
+			senders[i] = func(key string) {
+				response, err := client.Get(context.Background(), key)
 				check(err)
-				if answer.Count != 1 {
-					check(fmt.Errorf("there is no %s", key))
+				if response.Count != 1 {
+					check(fmt.Errorf("key %s not found", key))
 				}
 			}
 		}
 	}
-	return func(member int, row int) { asks[member](nameOf(row)) }
+	return func(member int, row int) { senders[member](rowKey(row)) }
 }
 
-func overHttp(urls []string, what string, query string, clients int) request {
-	ask := asker(clients)
-	body := bytes.Repeat([]byte("v"), value)
+func newHTTPRequest(urls []string, what string, query string, clients int) request {
+	send := newHTTPSender(clients)
+	body := bytes.Repeat([]byte("v"), valueBytes)
 	return func(member int, row int) {
 		switch what {
 		case "get":
-			ask(http.MethodGet, urls[member], nil)
+			send(http.MethodGet, urls[member], nil)
 		case "read":
-			ask(http.MethodGet, urls[member]+nameOf(row)+query, nil)
+			send(http.MethodGet, urls[member]+rowKey(row)+query, nil)
 		default:
-			ask(http.MethodPut, urls[member]+nameOf(row)+query, body)
+			send(http.MethodPut, urls[member]+rowKey(row)+query, body)
 		}
 	}
 }
 
-func overGateway(urls []string, clients int) request {
-	ask := asker(clients)
-	text := bytes.Repeat([]byte("v"), value)
+func newGatewayRequest(urls []string, clients int) request {
+	send := newHTTPSender(clients)
+	text := bytes.Repeat([]byte("v"), valueBytes)
 	return func(member int, row int) {
-		// Bytes become base64, as the gateway wants them.
-		body, err := json.Marshal(map[string][]byte{"key": []byte(nameOf(row)), "value": text})
+		// json.Marshal encodes byte slices as base64, which the gateway expects.
+		body, err := json.Marshal(map[string][]byte{"key": []byte(rowKey(row)), "value": text})
 		check(err)
-		ask(http.MethodPost, urls[member]+"/v3/kv/put", body)
+		send(http.MethodPost, urls[member]+"/v3/kv/put", body)
 	}
 }
 
-func asker(clients int) func(method string, url string, body []byte) {
+func newHTTPSender(clients int) func(method string, url string, body []byte) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	return func(method string, url string, body []byte) {
-		asked, err := http.NewRequest(method, url, bytes.NewReader(body))
+		httpRequest, err := http.NewRequest(method, url, bytes.NewReader(body))
 		check(err)
-		answer, err := client.Do(asked)
+		response, err := client.Do(httpRequest)
 		check(err)
-		said, err := io.ReadAll(answer.Body)
+		responseBody, err := io.ReadAll(response.Body)
 		check(err)
-		answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			check(fmt.Errorf("%s %s: %d %s", method, url, answer.StatusCode, said))
+		response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			check(fmt.Errorf("%s %s: %d %s", method, url, response.StatusCode, responseBody))
 		}
 	}
 }
 
-func nameOf(row int) string {
+func rowKey(row int) string {
 	return fmt.Sprintf("row%d", row)
 }
 
-func spentHere() time.Duration {
+func ownCPUTime() time.Duration {
 	var usage syscall.Rusage
 	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())

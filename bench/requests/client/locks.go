@@ -13,67 +13,67 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-type took struct {
+type latencies struct {
 	Lock    []float64 `json:"lock"`
 	Release []float64 `json:"release"`
 }
 
-// Locks taken through clientv3/concurrency, as etcd's users take them. bench/requests/taking.ts does the
-// very same with agents. Prints how long each lock and each release took, in milliseconds.
-func locks(words []string) {
+// locks acquires etcd locks through clientv3/concurrency, as etcd's users do; the benchmark runs
+// the same steps against agents. It prints the latency of each acquire and release in milliseconds.
+func locks(args []string) {
 	flags := flag.NewFlagSet("locks", flag.ExitOnError)
-	endpoints := flags.String("endpoints", "", "URLs of the members, with commas between")
-	pids := flags.String("pids", "", "processes of the members, with commas between")
-	warm := flags.Int("before", 0, "locks taken and released before it counts, for connections and caches")
-	alone := flags.Int("alone", 0, "locks taken and released one after the other")
-	together := flags.Int("together", 0, "locks taken side by side, then released")
-	rest := flags.Bool("rest", false, "wait for the end of the standard input before it counts")
-	check(flags.Parse(words))
+	endpoints := flags.String("endpoints", "", "comma-separated URLs of the members")
+	pids := flags.String("pids", "", "comma-separated PIDs of the members")
+	warm := flags.Int("before", 0, "number of warm-up locks")
+	alone := flags.Int("alone", 0, "number of locks to acquire and release sequentially")
+	together := flags.Int("together", 0, "number of locks to acquire concurrently, then release")
+	rest := flags.Bool("rest", false, "wait for standard input to close before measuring")
+	check(flags.Parse(args))
 
-	client := clientOf(*endpoints)
+	client := newEtcdClient(*endpoints)
 	defer client.Close()
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
 	check(err)
 	defer session.Close()
 
-	inTurn(session, "before", *warm)
-	sideBySide(session, "before", *together)
+	lockSequentially(session, "before", *warm)
+	lockConcurrently(session, "before", *together)
 	if *rest {
 		_, err := io.Copy(io.Discard, os.Stdin)
 		check(err)
 	}
-	before := spentBy(*pids)
-	one := inTurn(session, "alone", *alone)
-	spent := spentBy(*pids) - before
+	before := processCPUTime(*pids)
+	one := lockSequentially(session, "alone", *alone)
+	spent := processCPUTime(*pids) - before
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"alone":    one,
-		"together": sideBySide(session, "together", *together),
+		"together": lockConcurrently(session, "together", *together),
 		"spent":    millis(spent) / float64(*alone),
 	}))
 }
 
-func inTurn(session *concurrency.Session, prefix string, count int) took {
-	var times took
-	for _, lock := range locksOf(session, prefix, count) {
-		begun := time.Now()
+func lockSequentially(session *concurrency.Session, prefix string, count int) latencies {
+	var times latencies
+	for _, lock := range newMutexes(session, prefix, count) {
+		start := time.Now()
 		check(lock.Lock(context.Background()))
 		held := time.Now()
 		check(lock.Unlock(context.Background()))
-		times.Lock = append(times.Lock, millis(held.Sub(begun)))
+		times.Lock = append(times.Lock, millis(held.Sub(start)))
 		times.Release = append(times.Release, millis(time.Since(held)))
 	}
 	return times
 }
 
-func sideBySide(session *concurrency.Session, prefix string, count int) took {
-	locks := locksOf(session, prefix, count)
-	return took{
-		Lock:    atOnce(locks, (*concurrency.Mutex).Lock),
-		Release: atOnce(locks, (*concurrency.Mutex).Unlock),
+func lockConcurrently(session *concurrency.Session, prefix string, count int) latencies {
+	locks := newMutexes(session, prefix, count)
+	return latencies{
+		Lock:    timeConcurrently(locks, (*concurrency.Mutex).Lock),
+		Release: timeConcurrently(locks, (*concurrency.Mutex).Unlock),
 	}
 }
 
-func locksOf(session *concurrency.Session, prefix string, count int) []*concurrency.Mutex {
+func newMutexes(session *concurrency.Session, prefix string, count int) []*concurrency.Mutex {
 	locks := make([]*concurrency.Mutex, count)
 	for i := range locks {
 		locks[i] = concurrency.NewMutex(session, fmt.Sprintf("%s/%d", prefix, i))
@@ -81,20 +81,20 @@ func locksOf(session *concurrency.Session, prefix string, count int) []*concurre
 	return locks
 }
 
-// Does the same with all; each time counts from the moment at which all were begun.
-func atOnce(
+// timeConcurrently applies do to all locks concurrently. Each latency counts from the common start.
+func timeConcurrently(
 	locks []*concurrency.Mutex,
 	do func(*concurrency.Mutex, context.Context) error,
 ) []float64 {
 	times := make([]float64, len(locks))
 	var all sync.WaitGroup
 	all.Add(len(locks))
-	begun := time.Now()
+	start := time.Now()
 	for i := range locks {
 		go func(i int) {
 			defer all.Done()
 			check(do(locks[i], context.Background()))
-			times[i] = millis(time.Since(begun))
+			times[i] = millis(time.Since(start))
 		}(i)
 	}
 	all.Wait()

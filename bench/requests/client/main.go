@@ -1,7 +1,8 @@
-// The clients of bench/requests.ts: one program asks etcd and agents, so that both meet the same clients.
+// The load generator of bench/requests.ts. One program drives both etcd and agents, so that both
+// are measured with the same client.
 //
-//	client load  -kind http|etcd ...   reads or writes, so many at a time
-//	client locks ...                   locks of etcd
+//	client load  -kind http|etcd ...   concurrent reads or writes
+//	client locks ...                   etcd locks
 package main
 
 import (
@@ -18,12 +19,12 @@ import (
 func main() {
 	kinds := map[string]func([]string){"load": load, "locks": locks}
 	if len(os.Args) < 2 || kinds[os.Args[1]] == nil {
-		log.Fatal("say load or locks")
+		log.Fatal("usage: client load|locks [flags]")
 	}
 	kinds[os.Args[1]](os.Args[2:])
 }
 
-func clientOf(endpoints string) *clientv3.Client {
+func newEtcdClient(endpoints string) *clientv3.Client {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:   strings.Split(endpoints, ","),
 		DialTimeout: 5 * time.Second,
@@ -32,8 +33,8 @@ func clientOf(endpoints string) *clientv3.Client {
 	return client
 }
 
-// The processor time that processes have taken since their start, by proc(5): a tick is 10 ms.
-func spentBy(pids string) time.Duration {
+// processCPUTime returns the total CPU time of the given processes, from proc(5). A tick is 10 ms.
+func processCPUTime(pids string) time.Duration {
 	var ticks int
 	for _, pid := range strings.Split(pids, ",") {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid))

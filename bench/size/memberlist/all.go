@@ -1,7 +1,7 @@
 package main
 
-// A whole cluster of memberlist's own code, for the time until all know of a death. Its time is the
-// virtual one of testing/synctest, so a busy machine changes nothing.
+// Runs a whole memberlist cluster in one process, to measure how long all members take to learn of
+// a failure. It uses the virtual time of testing/synctest, so machine load does not affect results.
 
 import (
 	"errors"
@@ -20,62 +20,63 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Of a datagram.
+// The one-way latency of a datagram.
 const delay = 500 * time.Microsecond
 
 type cluster struct {
 	members []*memberlist.Memberlist
-	// The transport at each address, while a member runs there.
-	wires sync.Map
+	// The transport of each running member, by address.
+	transports sync.Map
 	sync.Mutex
-	// When each member first said that one is dead, by the name of the dead.
+	// When each member first declared a node dead, by the dead node's name and the observer's
+	// index.
 	known map[string]map[int]time.Time
 }
 
-type wire struct {
+type transport struct {
 	*cluster
 	index   int
 	inbox   chan *memberlist.Packet
 	streams chan net.Conn
 }
 
-func (w *wire) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return net.ParseIP(hostOf(w.index)).To4(), port, nil
+func (w *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return net.ParseIP(memberHost(w.index)).To4(), port, nil
 }
-func (w *wire) PacketCh() <-chan *memberlist.Packet { return w.inbox }
-func (w *wire) StreamCh() <-chan net.Conn           { return w.streams }
-func (w *wire) Shutdown() error {
-	w.wires.Delete(addressOf(w.index))
+func (w *transport) PacketCh() <-chan *memberlist.Packet { return w.inbox }
+func (w *transport) StreamCh() <-chan net.Conn           { return w.streams }
+func (w *transport) Shutdown() error {
+	w.transports.Delete(memberAddress(w.index))
 	return nil
 }
 
-func (w *wire) WriteTo(content []byte, to string) (time.Time, error) {
+func (w *transport) WriteTo(content []byte, to string) (time.Time, error) {
 	packet := &memberlist.Packet{
 		Buf:       slices.Clone(content),
-		From:      &net.UDPAddr{IP: net.ParseIP(hostOf(w.index)), Port: port},
+		From:      &net.UDPAddr{IP: net.ParseIP(memberHost(w.index)), Port: port},
 		Timestamp: time.Now().Add(delay),
 	}
 	time.AfterFunc(delay, func() {
-		if there, runs := w.wires.Load(to); runs {
-			there.(*wire).inbox <- packet
+		if there, runs := w.transports.Load(to); runs {
+			there.(*transport).inbox <- packet
 		}
 	})
 	return time.Now(), nil
 }
 
-func (w *wire) DialTimeout(to string, _ time.Duration) (net.Conn, error) {
-	there, runs := w.wires.Load(to)
+func (w *transport) DialTimeout(to string, _ time.Duration) (net.Conn, error) {
+	there, runs := w.transports.Load(to)
 	if !runs {
 		return nil, errors.New("refused")
 	}
 	near, far := net.Pipe()
-	there.(*wire).streams <- far
+	there.(*transport).streams <- far
 	return near, nil
 }
 
-func (w *wire) NotifyJoin(*memberlist.Node)   {}
-func (w *wire) NotifyUpdate(*memberlist.Node) {}
-func (w *wire) NotifyLeave(node *memberlist.Node) {
+func (w *transport) NotifyJoin(*memberlist.Node)   {}
+func (w *transport) NotifyUpdate(*memberlist.Node) {}
+func (w *transport) NotifyLeave(node *memberlist.Node) {
 	w.Lock()
 	defer w.Unlock()
 	if known := w.known[node.Name]; known != nil && known[w.index].IsZero() {
@@ -84,27 +85,27 @@ func (w *wire) NotifyLeave(node *memberlist.Node) {
 }
 
 func (c *cluster) start(index int) {
-	w := &wire{c, index, make(chan *memberlist.Packet, 256), make(chan net.Conn, 256)}
-	config := settings(nameOf(index))
+	w := &transport{c, index, make(chan *memberlist.Packet, 256), make(chan net.Conn, 256)}
+	config := newConfig(memberName(index))
 	config.Transport, config.Events = w, w
-	c.wires.Store(addressOf(index), w)
+	c.transports.Store(memberAddress(index), w)
 	c.members[index] = must(memberlist.Create(config))
 }
 
-// Members that have known each other for long: each joins a seed that is played, and has the whole table. They start
-// over a second, so that their periods are not in step.
-func settled(count int) *cluster {
+// startConverged starts a cluster in which all members already know each other: each joins a fake
+// seed that sends the full member table. Starts are spread over a second to desynchronize timers.
+func startConverged(count int) *cluster {
 	c := &cluster{members: make([]*memberlist.Memberlist, count), known: map[string]map[int]time.Time{}}
 	values := []any{fields{"Nodes": count}}
 	for index := range count {
-		values = append(values, rowOf(index))
+		values = append(values, newMemberState(index))
 	}
-	whole, seed := message(table, values...), &wire{streams: make(chan net.Conn)}
-	c.wires.Store(addressOf(count), seed)
+	fullState, seed := message(table, values...), &transport{streams: make(chan net.Conn)}
+	c.transports.Store(memberAddress(count), seed)
 	go func() {
 		for connection := range seed.streams {
 			go io.Copy(io.Discard, connection)
-			must(connection.Write(whole))
+			must(connection.Write(fullState))
 		}
 	}()
 	for index := range count {
@@ -112,17 +113,18 @@ func settled(count int) *cluster {
 		time.Sleep(time.Second / time.Duration(count))
 	}
 	for _, member := range c.members {
-		must(member.Join([]string{addressOf(count)}))
-		hush(member)
+		must(member.Join([]string{memberAddress(count)}))
+		dropBroadcasts(member)
 	}
 	return c
 }
 
-// Ends a member without a word. Returns how long it takes until all know, but those that restart or were killed.
+// kill stops a member without a leave message. It returns the seconds until all other members know,
+// ignoring those that restart or were killed.
 func (c *cluster) kill(index int) float64 {
 	from, known := time.Now(), map[int]time.Time{}
 	c.Lock()
-	c.known[nameOf(index)] = known
+	c.known[memberName(index)] = known
 	c.Unlock()
 	check(c.members[index].Shutdown())
 	for {
@@ -130,7 +132,7 @@ func (c *cluster) kill(index int) float64 {
 		last, waiting := from, 0
 		c.Lock()
 		for other := range c.members {
-			if other%10 == 5 || c.known[nameOf(other)] != nil {
+			if other%10 == 5 || c.known[memberName(other)] != nil {
 				continue
 			} else if known[other].IsZero() {
 				waiting++
@@ -149,19 +151,20 @@ func (c *cluster) restartTenth() {
 	count := len(c.members) / 10
 	for i := range count {
 		index := i*10 + 5
-		time.AfterFunc(restarts*time.Duration(i)/time.Duration(count), func() {
-			back := time.After(away)
-			_ = c.members[index].Leave(away / 2) // Whoever has not heard it finds out by probes.
+		time.AfterFunc(restartWindow*time.Duration(i)/time.Duration(count), func() {
+			back := time.After(downtime)
+			_ = c.members[index].Leave(downtime / 2) // Members that miss the leave message find out by probing.
 			check(c.members[index].Shutdown())
 			<-back
 			c.start(index)
-			must(c.members[index].Join([]string{addressOf(0)}))
+			must(c.members[index].Join([]string{memberAddress(0)}))
 		})
 	}
 }
 
-// Kills five, or one of ten, a second apart.
-func (c *cluster) deaths() {
+// measureDetection kills five members (at most a tenth), a second apart, and prints the detection
+// times.
+func (c *cluster) measureDetection() {
 	times := make([]float64, min(5, len(c.members)/10))
 	var all sync.WaitGroup
 	for i := range times {
@@ -173,19 +176,20 @@ func (c *cluster) deaths() {
 	fmt.Printf("all know of a death after %.2f (%.2f-%.2f, %d) s\n", times[len(times)/2], times[0], times[len(times)-1], len(times))
 }
 
-// synctest is offered to tests only, so this program runs one.
-func inVirtualTime(count int, isRestarting bool) {
-	// memberlist takes 64 KiB for each packet that it packs: with the usual settings most time goes into collecting them.
+// runInVirtualTime wraps the simulation in a test, because synctest is available only to tests.
+func runInVirtualTime(count int, isRestarting bool) {
+	// memberlist allocates 64 KiB per compressed packet, so with default settings GC dominates the
+	// run.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(int64(count)<<20 + 32<<20)
 	simulate := func(*testing.T) {
-		c := settled(count)
+		c := startConverged(count)
 		if isRestarting {
 			c.restartTenth()
 		}
-		time.Sleep(away)
-		c.deaths()
+		time.Sleep(downtime)
+		c.measureDetection()
 		os.Exit(0)
 	}
 	os.Args = os.Args[:1]

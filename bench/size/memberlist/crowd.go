@@ -1,6 +1,7 @@
 package main
 
-// The mirror of ../crowd.ts, in the messages of memberlist. An exchange of tables is mirrored too.
+// Simulates the peers of one real memberlist agent by mirroring its traffic back to it, including
+// push/pull state exchanges. It is the counterpart of the simulated peers in the parent directory.
 
 import (
 	"bufio"
@@ -21,31 +22,31 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// The first byte of a message.
+// Message types: the first byte of a memberlist message.
 const (
-	ping     = 0
-	ack      = 2
-	suspect  = 3
-	alive    = 4
-	dead     = 5
-	table    = 6
-	compound = 7
-	packed   = 9
-	summed   = 12
+	ping        = 0
+	ack         = 2
+	suspect     = 3
+	alive       = 4
+	dead        = 5
+	table       = 6
+	compound    = 7
+	compressed  = 9
+	checksummed = 12
 )
 
-// The names of all fields are those on the wire.
+// fields is a message body. Its keys are memberlist's field names on the wire.
 type fields = map[string]any
 
-// Whatever the crowd reads of any message.
-type heard struct {
+// messageBody has the fields that the simulated peers read from any message type.
+type messageBody struct {
 	SeqNo, Incarnation uint32
 	Node               string
 	Buf                []byte
 	Join               bool
 }
 
-type row struct {
+type memberState struct {
 	Name        string
 	Addr, Meta  []byte
 	Port        uint16
@@ -54,23 +55,23 @@ type row struct {
 	Vsn         []byte
 }
 
-func rowOf(index int) row {
+func newMemberState(index int) memberState {
 	versions := []byte{1, 5, memberlist.ProtocolVersion2Compatible, 0, 0, 0}
-	return row{nameOf(index), net.ParseIP(hostOf(index)).To4(), nil, port, 1, memberlist.StateAlive, versions}
+	return memberState{memberName(index), net.ParseIP(memberHost(index)).To4(), nil, port, 1, memberlist.StateAlive, versions}
 }
 
-type crowd struct {
+type simulatedPeers struct {
 	sync.Mutex
-	rows    []row
+	states  []memberState
 	sockets []net.PacketConn
-	// The rumors on the agent's last ack, for the next ack to it.
-	owed [][]byte
-	// What the agent has not heard yet.
-	news [][]byte
+	// The rumors on the agent's last ack, to be piggybacked on the next ack sent to the agent.
+	ackRumors [][]byte
+	// Rumors that have not been sent to the agent yet.
+	rumors [][]byte
 }
 
 var handle codec.MsgpackHandle
-var agentAt = &net.UDPAddr{IP: net.ParseIP(agentHost), Port: agentPort}
+var agentAddress = &net.UDPAddr{IP: net.ParseIP(agentHost), Port: agentPort}
 
 func message(kind byte, values ...any) []byte {
 	out := bytes.NewBuffer([]byte{kind})
@@ -81,33 +82,33 @@ func message(kind byte, values ...any) []byte {
 	return out.Bytes()
 }
 
-func read(from io.Reader) (kind byte, body heard) {
+func read(from io.Reader) (kind byte, body messageBody) {
 	first := []byte{0}
 	must(io.ReadFull(from, first))
 	check(codec.NewDecoder(from, &handle).Decode(&body))
 	return first[0], body
 }
 
-func pack(plain []byte) []byte {
+func compress(plain []byte) []byte {
 	var out bytes.Buffer
 	writer := lzw.NewWriter(&out, lzw.LSB, 8)
 	must(writer.Write(plain))
 	check(writer.Close())
-	return message(packed, fields{"Algo": 0, "Buf": out.Bytes()})
+	return message(compressed, fields{"Algo": 0, "Buf": out.Bytes()})
 }
 
-func unpack(from io.Reader) []byte {
+func decompress(from io.Reader) []byte {
 	_, body := read(from)
 	return must(io.ReadAll(lzw.NewReader(bytes.NewReader(body.Buf), lzw.LSB, 8)))
 }
 
-// The messages in a datagram.
+// split returns the messages in a datagram, after removing checksum and compression.
 func split(datagram []byte) (parts [][]byte) {
 	switch datagram[0] {
-	case summed:
+	case checksummed:
 		return split(datagram[5:])
-	case packed:
-		return split(unpack(bytes.NewReader(datagram)))
+	case compressed:
+		return split(decompress(bytes.NewReader(datagram)))
 	case compound:
 		count := int(datagram[1])
 		rest := datagram[2+2*count:]
@@ -120,8 +121,9 @@ func split(datagram []byte) (parts [][]byte) {
 	return [][]byte{datagram}
 }
 
-// Sends messages as memberlist would: in one datagram, packed where that is shorter, with a checksum.
-func (c *crowd) say(index int, parts ...[]byte) {
+// send sends messages as memberlist would: in one checksummed datagram, compressed if that is
+// shorter.
+func (c *simulatedPeers) send(index int, parts ...[]byte) {
 	content := parts[0]
 	if len(parts) > 1 {
 		content = []byte{compound, byte(len(parts))}
@@ -130,25 +132,25 @@ func (c *crowd) say(index int, parts ...[]byte) {
 		}
 		content = append(content, bytes.Join(parts, nil)...)
 	}
-	if shorter := pack(content); len(shorter) < len(content) {
+	if shorter := compress(content); len(shorter) < len(content) {
 		content = shorter
 	}
-	head := binary.BigEndian.AppendUint32([]byte{summed}, crc32.ChecksumIEEE(content))
-	must(c.sockets[index].WriteTo(append(head, content...), agentAt))
+	head := binary.BigEndian.AppendUint32([]byte{checksummed}, crc32.ChecksumIEEE(content))
+	must(c.sockets[index].WriteTo(append(head, content...), agentAddress))
 }
 
-func (c *crowd) anybody() int {
+func (c *simulatedPeers) randomAlivePeer() int {
 	for {
-		if index := rand.Intn(len(c.rows)); c.rows[index].State == memberlist.StateAlive {
+		if index := rand.Intn(len(c.states)); c.states[index].State == memberlist.StateAlive {
 			return index
 		}
 	}
 }
 
-func (c *crowd) receive(index int, datagram []byte) {
+func (c *simulatedPeers) receive(index int, datagram []byte) {
 	c.Lock()
 	defer c.Unlock()
-	if c.rows[index].State != memberlist.StateAlive {
+	if c.states[index].State != memberlist.StateAlive {
 		return
 	}
 	parts := split(datagram)
@@ -157,89 +159,90 @@ func (c *crowd) receive(index int, datagram []byte) {
 			c.refute(part)
 		}
 	}
-	other := c.anybody()
+	other := c.randomAlivePeer()
 	switch kind, body := read(bytes.NewReader(parts[0])); kind {
 	case ping:
-		c.say(index, append([][]byte{message(ack, fields{"SeqNo": body.SeqNo, "Payload": nil})}, c.owed...)...)
-		c.owed = nil
-		from := c.rows[other]
+		c.send(index, append([][]byte{message(ack, fields{"SeqNo": body.SeqNo, "Payload": nil})}, c.ackRumors...)...)
+		c.ackRumors = nil
+		from := c.states[other]
 		parts[0] = message(ping, fields{
 			"SeqNo": body.SeqNo, "Node": "agent",
 			"SourceAddr": from.Addr, "SourcePort": port, "SourceNode": from.Name,
 		})
-		c.say(other, parts...)
+		c.send(other, parts...)
 	case ack:
-		c.owed = parts[1:]
+		c.ackRumors = parts[1:]
 	case suspect, alive, dead:
 		c.gossip(parts)
 	}
 }
 
-func (c *crowd) gossip(mirrored [][]byte) {
-	if parts := append(c.news, mirrored...); len(parts) > 0 {
-		c.say(c.anybody(), parts...)
+func (c *simulatedPeers) gossip(mirrored [][]byte) {
+	if parts := append(c.rumors, mirrored...); len(parts) > 0 {
+		c.send(c.randomAlivePeer(), parts...)
 	}
-	c.news = nil
+	c.rumors = nil
 }
 
-// News rides on the next mirrored message, or has one of its own after a round.
-func (c *crowd) tell(news []byte) {
-	c.news = append(c.news, news)
+// enqueueRumor piggybacks a rumor on the next mirrored gossip, or sends it alone after one round.
+func (c *simulatedPeers) enqueueRumor(rumors []byte) {
+	c.rumors = append(c.rumors, rumors)
 	time.AfterFunc(200*time.Millisecond, func() {
 		c.Lock()
 		defer c.Unlock()
-		if len(c.news) > 0 && &c.news[0][0] == &news[0] {
+		if len(c.rumors) > 0 && &c.rumors[0][0] == &rumors[0] {
 			c.gossip(nil)
 		}
 	})
 }
 
-func (c *crowd) refute(suspicion []byte) {
+func (c *simulatedPeers) refute(suspicion []byte) {
 	_, body := read(bytes.NewReader(suspicion))
 	index := must(strconv.Atoi(body.Node[1:]))
-	if held := c.rows[index]; held.State == memberlist.StateAlive && held.Incarnation == body.Incarnation {
+	if current := c.states[index]; current.State == memberlist.StateAlive && current.Incarnation == body.Incarnation {
 		fmt.Println("accused")
 		c.revive(index)
 	}
 }
 
-func (c *crowd) revive(index int) {
-	it := &c.rows[index]
+func (c *simulatedPeers) revive(index int) {
+	it := &c.states[index]
 	it.State, it.Incarnation = memberlist.StateAlive, it.Incarnation+1
-	c.tell(message(alive, fields{
+	c.enqueueRumor(message(alive, fields{
 		"Incarnation": it.Incarnation, "Node": it.Name, "Addr": it.Addr, "Port": port, "Meta": nil, "Vsn": it.Vsn,
 	}))
 }
 
-// Other members tell the agent that this one has left, and that it is back.
-func (c *crowd) restart(index int) {
+// restart gossips to the agent that a member has left, and after the downtime that it is alive
+// again.
+func (c *simulatedPeers) restart(index int) {
 	c.Lock()
 	defer c.Unlock()
-	it := &c.rows[index]
+	it := &c.states[index]
 	it.State = memberlist.StateLeft
-	c.tell(message(dead, fields{"Incarnation": it.Incarnation, "Node": it.Name, "From": it.Name}))
-	time.AfterFunc(away, func() {
+	c.enqueueRumor(message(dead, fields{"Incarnation": it.Incarnation, "Node": it.Name, "From": it.Name}))
+	time.AfterFunc(downtime, func() {
 		c.Lock()
 		defer c.Unlock()
 		c.revive(index)
 	})
 }
 
-func (c *crowd) table() []byte {
+func (c *simulatedPeers) table() []byte {
 	c.Lock()
-	values := []any{fields{"Nodes": len(c.rows), "UserStateLen": 0, "Join": false}}
-	// Each member keeps its table in an order of its own, which decides how well it can be packed.
-	for _, index := range rand.Perm(len(c.rows)) {
-		values = append(values, c.rows[index])
+	values := []any{fields{"Nodes": len(c.states), "UserStateLen": 0, "Join": false}}
+	// Each real member orders its table differently, and the order affects compression.
+	for _, index := range rand.Perm(len(c.states)) {
+		values = append(values, c.states[index])
 	}
 	c.Unlock()
-	return pack(message(table, values...))
+	return compress(message(table, values...))
 }
 
-// A member that the agent calls for its table answers, and another one calls the agent for the same.
-func (c *crowd) serve(connection net.Conn) {
+// serve responds to the agent's push/pull, then mirrors it by starting a push/pull with the agent.
+func (c *simulatedPeers) serve(connection net.Conn) {
 	defer connection.Close()
-	kind, body := read(bytes.NewReader(unpack(bufio.NewReader(connection))))
+	kind, body := read(bytes.NewReader(decompress(bufio.NewReader(connection))))
 	if kind != table {
 		return
 	}
@@ -247,29 +250,29 @@ func (c *crowd) serve(connection net.Conn) {
 	if body.Join {
 		return
 	}
-	c.call()
+	c.pushPull()
 }
 
-func (c *crowd) call() {
-	connection := must(net.Dial("tcp", agentAt.String()))
+func (c *simulatedPeers) pushPull() {
+	connection := must(net.Dial("tcp", agentAddress.String()))
 	defer connection.Close()
 	must(connection.Write(c.table()))
 	must(io.Copy(io.Discard, connection))
 }
 
-// To be called in a network namespace: one listener takes the connections to all addresses.
-func play(count int) {
-	c := &crowd{}
+// simulatePeers must run in its own network namespace, because its listener binds all addresses.
+func simulatePeers(count int) {
+	c := &simulatedPeers{}
 	c.Lock()
 	for index := range count {
-		c.rows = append(c.rows, rowOf(index))
-		socket := must(net.ListenPacket("udp4", addressOf(index)))
+		c.states = append(c.states, newMemberState(index))
+		socket := must(net.ListenPacket("udp4", memberAddress(index)))
 		c.sockets = append(c.sockets, socket)
 		go func() {
 			for {
 				datagram := make([]byte, 1500)
-				size, _, problem := socket.ReadFrom(datagram)
-				check(problem)
+				size, _, err := socket.ReadFrom(datagram)
+				check(err)
 				c.receive(index, datagram[:size])
 			}
 		}()

@@ -1,9 +1,9 @@
-// What bench/README.md measures of hashicorp/memberlist, with its settings for a LAN:
+// The hashicorp/memberlist side of the comparison in bench/README.md, with its LAN defaults:
 //
-//	agent         one member on real sockets, which joins the crowd
-//	crowd N       N played members; each line of standard input names one that restarts
-//	at-rest N     N members in this process, in virtual time, of which some die
-//	restarting N  the same while a tenth restarts
+//	agent         one member on real sockets, which joins the simulated peers
+//	crowd N       N simulated peers; each line of standard input names one that restarts
+//	at-rest N     N members in this process, in virtual time, some of which fail
+//	restarting N  the same, while a tenth of them restart
 package main
 
 import (
@@ -17,50 +17,51 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// As in ../plan.ts and ../crowd.ts.
+// These must match the TypeScript benchmark in the parent directory.
 const (
-	restarts  = 60 * time.Second
-	away      = 2 * time.Second
-	port      = 7946
-	agentHost = "127.72.200.1"
-	agentPort = 7000
+	restartWindow = 60 * time.Second
+	downtime      = 2 * time.Second
+	port          = 7946
+	agentHost     = "127.72.200.1"
+	agentPort     = 7000
 )
 
-func hostOf(index int) string    { return fmt.Sprintf("127.72.%d.%d", index/250, index%250+1) }
-func addressOf(index int) string { return fmt.Sprintf("%s:%d", hostOf(index), port) }
-func nameOf(index int) string    { return fmt.Sprintf("n%d", index) }
+func memberHost(index int) string    { return fmt.Sprintf("127.72.%d.%d", index/250, index%250+1) }
+func memberAddress(index int) string { return fmt.Sprintf("%s:%d", memberHost(index), port) }
+func memberName(index int) string    { return fmt.Sprintf("n%d", index) }
 
-func must[T any](value T, problem error) T {
-	check(problem)
+func must[T any](value T, err error) T {
+	check(err)
 	return value
 }
 
-func check(problem error) {
-	if problem != nil {
-		panic(problem)
+func check(err error) {
+	if err != nil {
+		panic(err)
 	}
 }
 
-func settings(name string) *memberlist.Config {
+func newConfig(name string) *memberlist.Config {
 	config := memberlist.DefaultLANConfig()
 	config.Name = name
 	config.LogOutput = io.Discard
 	return config
 }
 
-// A member that has joined gossips of every member that it met, among 10,000 for minutes. This
-// drops those rumors, so that rest begins at once. memberlist offers no call for it.
-func hush(member *memberlist.Memberlist) {
+// dropBroadcasts empties the broadcast queue so that the steady state starts immediately. After
+// joining, a member gossips about every member it has learned of, which takes minutes with 10,000.
+// memberlist has no API for this, hence the reflection.
+func dropBroadcasts(member *memberlist.Memberlist) {
 	queue := reflect.ValueOf(member).Elem().FieldByName("broadcasts").UnsafePointer()
 	(*memberlist.TransmitLimitedQueue)(queue).Reset()
 }
 
 func agent() {
-	config := settings("agent")
+	config := newConfig("agent")
 	config.BindAddr, config.BindPort, config.AdvertisePort = agentHost, agentPort, agentPort
 	member := must(memberlist.Create(config))
-	must(member.Join([]string{addressOf(0)}))
-	hush(member)
+	must(member.Join([]string{memberAddress(0)}))
+	dropBroadcasts(member)
 	fmt.Printf("knows %d members\n", member.NumMembers())
 	select {}
 }
@@ -70,8 +71,8 @@ func main() {
 	case "agent":
 		agent()
 	case "crowd":
-		play(must(strconv.Atoi(os.Args[2])))
+		simulatePeers(must(strconv.Atoi(os.Args[2])))
 	case "at-rest", "restarting":
-		inVirtualTime(must(strconv.Atoi(os.Args[2])), os.Args[1] == "restarting")
+		runInVirtualTime(must(strconv.Atoi(os.Args[2])), os.Args[1] == "restarting")
 	}
 }

@@ -1,7 +1,7 @@
 /*
- * Another wall clock for one process: LD_PRELOAD this, and name in JUDGE_CLOCK a file with eight bytes, the nanoseconds
- * that are added to the time of day. The file is mapped, so a change counts at once. The monotonic clock is left alone,
- * as it is when somebody sets the clock of a host.
+ * Offsets the wall clock of one process. Load this library with LD_PRELOAD, and set JUDGE_CLOCK to
+ * an eight-byte file that holds the offset in nanoseconds. The file is memory-mapped, so changes
+ * take effect immediately. The monotonic clock is unaffected, as when a host's clock is set.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -16,7 +16,7 @@
 static volatile int64_t *offset;
 static int (*real)(clockid_t, struct timespec *);
 
-__attribute__((constructor)) static void begin(void) {
+__attribute__((constructor)) static void map_offset_file(void) {
   const char *path = getenv("JUDGE_CLOCK");
   real = dlsym(RTLD_NEXT, "clock_gettime");
   if (path == NULL) return;

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Five hosts, and nothing is broken; the clock of the first is ${1:-3} s ahead. Does what another host writes later count?
+# Five healthy hosts; the first host's clock is ${1:-3} s ahead. Do later writes from other hosts
+# win?
 cd "$(dirname "$0")" && . ./hosts.sh
 AHEAD=$work/clock.so
 cc -O2 -shared -fPIC -o "$AHEAD" ../preload/clock.c -ldl

@@ -1,6 +1,6 @@
-# For the scenarios beside this file: agents on hosts of their own (network namespaces n1, n2 and so on) with a
-# bridge between them. MURMUR names another command than the dist/murmur.js of this checkout; the shell is root's.
-# Processes, mounts and names of networks are the scenario's own, and end with it.
+# Shared by the scenarios in this directory: runs agents in network namespaces (n1, n2, ...) joined
+# by a bridge. Needs root. MURMUR overrides the command, by default this checkout's dist/murmur.js.
+# Each scenario has its own PID and mount namespaces, which are freed when it exits.
 [ -n "${APART:-}" ] || APART=1 exec unshare --mount --pid --fork --kill-child sh "./${0##*/}" "$@"
 mount -t proc proc /proc && mount -t tmpfs run /run
 MURMUR=${MURMUR:-$(cd ../../.. && pwd)/dist/murmur.js}
@@ -10,7 +10,7 @@ mkdir "$work"
 count=0
 at() { date +%s.%N | cut -c8-14; }
 
-# hosts COUNT [SETTINGS...]: builds the hosts, and starts an agent on each.
+# hosts COUNT [SETTINGS...]: creates the hosts and starts an agent on each.
 hosts() {
   count=$1; shift; settings=$*
   ip netns add bridge; ip -n bridge link add br0 type bridge; ip -n bridge link set br0 up
@@ -23,7 +23,7 @@ hosts() {
   until murmur 1 lock begin --try -- true 2>/dev/null; do sleep 0.3; done
 }
 
-# start HOST: its agent, which gets the processor at once, as on a host with nothing else to do.
+# start HOST: starts the host's agent with real-time priority, to imitate an otherwise idle host.
 start() {
   skew=; [ "$1" = 1 ] && [ -n "${AHEAD:-}" ] && skew="env LD_PRELOAD=$AHEAD JUDGE_CLOCK=$work/ahead"
   # shellcheck disable=SC2086
@@ -32,48 +32,48 @@ start() {
   eval "pid$1=$!"
 }
 
-# pid HOST: of its agent.
+# pid HOST: prints the PID of the host's agent.
 pid() { eval "echo \$pid$1"; }
 
-# murmur HOST WORDS...: the command, on that host.
+# murmur HOST ARGS...: runs the CLI on that host.
 murmur() { on=$1; shift; ip netns exec n$on node "$MURMUR" "$@"; }
 
 
-# A program under `murmur lock` that needs 0.75 s to clean up when it is told to end.
+# The command to run under `murmur lock`. It takes 0.75 s to clean up after SIGTERM.
 cat >"$work/job.sh" <<'JOB'
 at() { date +%s.%N | cut -c8-14; }
 trap 'end=1' TERM
 echo $$ >"$1.pid"
 echo "$(at) the command runs, with token $MURMUR_TOKEN" >>"$1"
 while [ -z "$end" ]; do sleep 0.02; done
-echo "$(at) the command is told to end" >>"$1"
+echo "$(at) the command receives SIGTERM" >>"$1"
 for i in $(seq 35); do sleep 0.02; echo "$(at) the command still works" >>"$1"; done
 JOB
 
-# job HOST: runs it, and returns once it has begun.
+# job HOST: runs that command under the lock, and returns once it has started.
 job() {
-  : >"$work/said"
-  ip netns exec n$1 chrt -r 20 node "$MURMUR" lock deploy -- chrt -o 0 sh "$work/job.sh" "$work/said" 2>/dev/null &
+  : >"$work/timeline"
+  ip netns exec n$1 chrt -r 20 node "$MURMUR" lock deploy -- chrt -o 0 sh "$work/job.sh" "$work/timeline" 2>/dev/null &
   job=$!
-  until grep -q runs "$work/said"; do sleep 0.05; done
+  until grep -q runs "$work/timeline"; do sleep 0.05; done
 }
 
-# another HOST: asks for the same lock there until it is granted.
-another() {
+# contend HOST: requests the same lock on that host, in the background, until it is granted.
+contend() {
   ip netns exec n$1 chrt -r 20 node -e '
-    const ask = async () => {
+    const request = async () => {
       for (;;) try {
         const { body } = await fetch("http://127.0.0.1:7980/v1/locks/deploy", { method: "POST" })
         for await (const line of body.pipeThrough(new TextDecoderStream()))
           if (line.includes("granted")) return line
       } catch { await new Promise((again) => setTimeout(again, 10)) }
     }
-    ask().then((line) => {
+    request().then((line) => {
       console.log(`${(Date.now() / 1000).toFixed(3).slice(-7)} another program has the lock: ${line.trim()}`)
       setTimeout(() => process.exit(), 200)
-    })' >>"$work/said" &
-  another=$!
+    })' >>"$work/timeline" &
+  contend=$!
 }
 
-# told: what happened, in order.
-told() { wait "$job" "$another"; sort "$work/said" | grep -v 'still works'; sort "$work/said" | grep 'still works' | tail -1; }
+# print_timeline: waits for the holder and the contender, then prints the events in order.
+print_timeline() { wait "$job" "$contend"; sort "$work/timeline" | grep -v 'still works'; sort "$work/timeline" | grep 'still works' | tail -1; }
