@@ -1,6 +1,6 @@
 #!/bin/sh
-# For whoever changes these files: checks them with what is installed of shellcheck, systemd-analyze,
-# helm and kubernetes-validate (pip install kubernetes-validate).
+# Lints the files in this directory with whichever of shellcheck, systemd-analyze, helm and
+# kubernetes-validate (pip install kubernetes-validate) are installed.
 set -eu
 cd "$(dirname "$0")"
 

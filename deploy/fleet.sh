@@ -37,7 +37,7 @@ fail() {
   exit "${2:-1}"
 }
 
-# HOST:PORT; ssh takes an IPv6 address without the brackets that it needs before a port.
+# Formats HOST:PORT. An IPv6 address needs brackets here, which the SSH address does not have.
 address() {
   case $1 in *:*) echo "[$1]:$2" ;; *) echo "$1:$2" ;; esac
 }
@@ -67,16 +67,16 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
 "$deploy/pack.sh" "$work/release"
-# The same on every machine: in another order the same release would pass for a new one.
+# Sort in a fixed locale, so that a release has the same checksum on every machine.
 sum=$(cd "$work/release" && find . -type f | LC_ALL=C sort | xargs cksum | cksum)
 release=$("$work/release/dist/murmur.js" --version)-${sum%% *}
 tar -czf "$work/release.tar.gz" -C "$work/release" .
 
-# What goes to one host, in $work/host: its settings, and what turns them into a service.
-gather() {
+# stage_files HOST SETTINGS: collects the host's configuration and service files in $work/host.
+stage_files() {
   rm -rf "$work/host"
   mkdir -m 700 "$work/host"
-  # What a host has of its own wins, also over a list with a line for each entry.
+  # Per-host settings override shared ones, including multi-line lists.
   names=' '
   for pair in $2; do names="$names${pair%%=*} "; done
   {
@@ -99,13 +99,13 @@ gather() {
 
 grep -v '^ *\(#\|$\)' "$folder/hosts" >"$work/hosts" || fail "$folder/hosts lists no hosts" 2
 
-# A code for hosts that are to begin a cluster has all of them as addresses to ask.
+# The join token of a new cluster lists all of its hosts as seeds.
 join=$folder/join
 if [ "$new" = yes ] && [ ! -e "$join" ]; then
   if [ "$action" = plan ]; then join=$work/join; fi
   first=''
   while read -r host own; do
-    gather "$host" "$own"
+    stage_files "$host" "$own"
     "$work/release/dist/murmur.js" agent --config "$work/host/agent.yaml" --check >"$work/check" || exit 2
     port=$(sed -n 's/^  listens at .*:\([0-9]*\),.*/\1/p' "$work/check")
     first=$first,$(address "${host#*@}" "$port")
@@ -115,14 +115,14 @@ if [ "$new" = yes ] && [ ! -e "$join" ]; then
   mv "$work/code" "$join"
 fi
 
-# Mistakes in settings are found before any host is touched.
+# Validate the settings of all hosts before changing any host.
 while read -r host own; do
-  gather "$host" "$own"
+  stage_files "$host" "$own"
   "$work/release/dist/murmur.js" agent --config "$work/host/agent.yaml" --check >/dev/null ||
     fail "invalid settings for $host; no host was changed" 2
 done <"$work/hosts"
 
-# Sends what was gathered for a host, and has it worked on there: send HOST ACTION
+# send HOST ACTION: uploads the staged files and runs host.sh there.
 send() {
   # shellcheck disable=SC2086
   tar -czf - -C "$work/host" . | $ssh "$1" "
@@ -131,9 +131,9 @@ send() {
     fail "failed on $1; earlier hosts are done. Fix the error and run this command again"
 }
 
-# Each host is read from another descriptor than the one that $ssh may read.
+# Read the host list from descriptor 3, because $ssh may consume standard input.
 while read -r host own <&3; do
-  gather "$host" "$own"
+  stage_files "$host" "$own"
   # shellcheck disable=SC2086
   present=$($ssh "$host" "test -d /opt/murmur/$release && echo yes || echo no" </dev/null) ||
     fail "cannot reach $host; earlier hosts are done. Fix the connection and run this command again"
@@ -141,9 +141,9 @@ while read -r host own <&3; do
   send "$host" "$action"
 done 3<"$work/hosts"
 
-# Only now: where one of them is in a ring already, the others have joined that.
+# Bootstrap last: if one host already belongs to a ring, the others have joined it by now.
 if [ "$new" = yes ] && [ "$action" = install ]; then
   read -r host own <"$work/hosts"
-  gather "$host" "$own"
+  stage_files "$host" "$own"
   send "$host" found
 fi

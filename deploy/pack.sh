@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes FOLDER hold the command and all that it needs beside Node, in the versions of the lock file:
+# Installs the command and its dependencies, at the versions in the lock file, into FOLDER:
 #   deploy/pack.sh FOLDER
 set -eu
 mkdir -p "$1"

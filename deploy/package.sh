@@ -1,17 +1,17 @@
 #!/bin/sh
-# What a .deb and an .rpm do on a host besides bringing files: package.sh stop|start|remove|purge. scripts/linux.py makes
-# their scripts of this one.
+# The maintainer script of the .deb and the .rpm. scripts/linux.py derives their scripts from it.
+#   package.sh stop|start|remove|purge
 set -eu
-# There while an agent is to run again after an upgrade.
-again=/run/murmur-upgrade
-# Not so in a container, or while an image is made.
+# This marker exists while an agent is waiting to be restarted after an upgrade.
+restart_marker=/run/murmur-upgrade
+# False in a container, or while an image is being built.
 has_systemd() { [ -d /run/systemd/system ]; }
 
 case $1 in
   stop)
-    # Before an upgrade: a running agent still loads files of its own release.
+    # Stop the agent before an upgrade, because it loads files of its own release on demand.
     has_systemd && systemctl --quiet is-active murmur || exit 0
-    # From 4.20 on rpm may run this in a network of its own, where no agent is.
+    # rpm 4.20 and later may run this in a private network namespace, away from the agent.
     if own=$(readlink /proc/1/ns/net) && [ "$own" != "$(readlink /proc/self/ns/net)" ]; then
       murmur() { nsenter --net=/proc/1/ns/net murmur "$@"; }
     fi
@@ -22,7 +22,7 @@ case $1 in
       echo 'murmur was not upgraded: the agent cannot be stopped safely and is still running. Retry later, or stop it first with: systemctl stop murmur' >&2
       exit 1
     }
-    : >$again
+    : >$restart_marker
     systemctl stop murmur
     ;;
   start)
@@ -30,8 +30,8 @@ case $1 in
       useradd --system --home-dir /var/lib/murmur --shell /usr/sbin/nologin murmur
     has_systemd || exit 0
     systemctl daemon-reload
-    [ -e $again ] || exit 0
-    rm $again
+    [ -e $restart_marker ] || exit 0
+    rm $restart_marker
     systemctl start murmur || echo 'The agent failed to start; see journalctl -u murmur' >&2
     ;;
   remove)

@@ -1,12 +1,12 @@
-"""What each package of a release has: the command, its licences and the packages that it loads from beside it."""
+"""Lists the files that every release package has: the command, licences and dependencies."""
 import os
 
-# For all archives: the same bytes from the same content, whenever they are made.
-DAY = (2020, 1, 1, 0, 0, 0)
+# A fixed timestamp for all archives, so that builds are reproducible.
+FIXED_DATE = (2020, 1, 1, 0, 0, 0)
 
 
 def files(content):
-    """The paths in a folder that deploy/pack.sh made, in a fixed order."""
+    """Yields the paths to package from a folder made by deploy/pack.sh, in a fixed order."""
     for name in ("LICENSE", "package.json"):
         yield name
     for top in ("dist", "node_modules"):

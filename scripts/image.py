@@ -1,7 +1,8 @@
-"""Makes the file of an image from what `podman save` wrote: python3 scripts/image.py SAVED FILE
+"""Makes the output of `podman save` reproducible: python3 scripts/image.py SAVED FILE
 
-podman writes the random ids of the containers that it built in into the description of an image, and the id of an image is
-the checksum of that description. Without them the same layers give the same id and the same file.
+podman writes the random IDs of its build containers into the image's config, and the image ID is
+the checksum of that config. With those IDs removed, the same layers give the same image ID and the
+same file.
 """
 import calendar
 import hashlib
@@ -10,13 +11,13 @@ import json
 import sys
 import tarfile
 
-from content import DAY
+from content import FIXED_DATE
 
 with tarfile.open(sys.argv[1]) as saved, tarfile.open(sys.argv[2], "w", format=tarfile.GNU_FORMAT) as made:
 
     def add(name, size, file):
         entry = tarfile.TarInfo(name)
-        entry.size, entry.mtime = size, calendar.timegm(DAY)
+        entry.size, entry.mtime = size, calendar.timegm(FIXED_DATE)
         made.addfile(entry, file)
 
     [manifest] = json.load(saved.extractfile("manifest.json"))

@@ -1,10 +1,10 @@
-"""Makes the wheel of a release: python3 scripts/wheel.py CONTENT FOLDER VERSION [NODE PROCESSOR]
+"""Builds the wheel of a release: python3 scripts/wheel.py CONTENT FOLDER VERSION [NODE PROCESSOR]
 
-CONTENT is what deploy/pack.sh makes. With NODE, a package of npm that has Node for the PROCESSOR, x64 or arm64, the wheel
-is for that Linux and needs no network.
+CONTENT is the output of deploy/pack.sh. NODE is an npm package with the Node binary for PROCESSOR,
+x64 or arm64. With it, the wheel is specific to that Linux platform and installs offline.
 
-Without it the wheel has the native parts of all platforms but two: classic-level is not built
-for Windows on ARM and for musl on ARM. Node comes as another wheel, which pip installs with it.
+Without it, the wheel has the native modules of all platforms except Windows on ARM and musl on ARM,
+for which classic-level has no build. pip then installs Node as a dependency.
 """
 import base64
 import hashlib
@@ -13,7 +13,7 @@ import os
 import sys
 import zipfile
 
-from content import DAY, files
+from content import FIXED_DATE, files
 
 content, folder, version, *own = sys.argv[1:]
 node, processor = own or (None, None)
@@ -22,7 +22,7 @@ with open(os.path.join(content, "package.json")) as file:
     homepage = json.load(file).get("homepage")
 package, info = "murmuration_cluster", f"murmuration_cluster-{version}.dist-info"
 
-MAIN = f'''"""The command of Murmuration, with the Node that pip has installed beside it."""
+MAIN = f'''"""Runs murmur with the Node that pip installed."""
 import os
 import subprocess
 import sys
@@ -59,7 +59,7 @@ target = os.path.join(folder, f"murmuration_cluster-{version}-py3-none-{platform
 with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as wheel:
 
     def write(path, data):
-        entry = zipfile.ZipInfo(path, DAY)
+        entry = zipfile.ZipInfo(path, FIXED_DATE)
         entry.compress_type = zipfile.ZIP_DEFLATED
         entry.external_attr = (0o100755 if path.endswith("/bin/node") else 0o100644) << 16
         wheel.writestr(entry, data)
@@ -79,7 +79,7 @@ with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as wheel:
             copy(path, os.path.join(package, os.path.dirname(path)))
     for path in ("bin/node", "LICENSE") if node else ():
         copy(path, f"{package}/bin", node)
-    # pip puts these into share/murmuration of the environment.
+    # pip installs these in the environment's share/murmuration.
     for path in ("deploy/murmur.service", "examples/agent.yaml"):
         copy(path, f"murmuration_cluster-{version}.data/data/share/murmuration")
     add(f"{package}/__init__.py", MAIN.encode())

@@ -1,10 +1,10 @@
-"""The rows of an agent in a process of another language: SQLite, by Python and its standard library alone.
+"""A storage engine in a separate process: SQLite, using only Python's standard library.
 
     python3 engine.py rows.sqlite engine.sock
     murmur agent --kv --storage unix:engine.sock
 
-You give up some speed, for each call goes through a socket, and have one more process to look after: while
-it is away this node refuses rows, and gets what it missed once it is back.
+Every call crosses a socket, which costs some speed, and there is one more process to supervise.
+While the engine is down the node rejects row requests; it catches up when the engine returns.
 """
 
 import os
@@ -13,19 +13,19 @@ import sqlite3
 import struct
 import sys
 
-# Bytes of values after which an answer to `scan` ends: the agent asks on behind the last row.
-PAGE = 256 * 1024
+# A `scan` response ends after this many bytes. The agent then continues after the last row.
+PAGE_BYTES = 256 * 1024
 
 
 def read(stream):
-    """The fields of the next message, None for those that are nothing; None at the end."""
+    """Returns the next message's fields (None for a null field), or None at end of stream."""
     head = stream.read(4)
     if len(head) < 4:
         return None
     (size,) = struct.unpack(">I", head)
     message, fields, at = stream.read(size), [], 0
     if len(message) < size:
-        return None  # The connection broke in the midst of a question.
+        return None  # The connection closed in the middle of a request.
     while at < len(message):
         (length,) = struct.unpack_from(">i", message, at)
         fields.append(None if length < 0 else message[at + 4 : at + 4 + length])
@@ -40,12 +40,12 @@ def write(stream, *fields):
     stream.flush()
 
 
-def answer(db, call, *fields):
+def handle_call(db, call, *fields):
     if call == b"get":
         row = db.execute("SELECT value FROM rows WHERE key = ?", fields).fetchone()
         return row or [None]
     if call == b"write":
-        with db:  # All of it or nothing.
+        with db:  # One transaction: the batch is atomic.
             for key, value in zip(fields[::2], fields[1::2]):
                 if value is None:
                     db.execute("DELETE FROM rows WHERE key = ?", [key])
@@ -57,40 +57,41 @@ def answer(db, call, *fields):
         found, size = [], 0
         for key, value in db.execute(f"SELECT key, value FROM rows WHERE {span} ORDER BY key", fields):
             found += key, value
-            size += len(value) + 100  # A short row takes room too.
-            if size >= PAGE:
+            size += len(value) + 100  # Count a fixed overhead, so that small rows also fill the page.
+            if size >= PAGE_BYTES:
                 break
         return found
     if call == b"drop":
         with db:
             db.execute(f"DELETE FROM rows WHERE {span}", fields)
         return []
-    raise ValueError(f"there is no call {call}")
+    raise ValueError(f"unknown call {call}")
 
 
 def main(file, path):
     db = sqlite3.connect(file)
-    # With FULL a power cut may bring back the journal of the last write, which undoes that.
+    # With FULL, a power failure can restore the last write's journal, which rolls that write back.
     db.execute("PRAGMA synchronous = EXTRA")
     db.execute("CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID")
     if os.path.exists(path):
         os.remove(path)
     server = socket.socket(socket.AF_UNIX)
-    os.umask(0o077)  # Nobody else may ask it.
+    os.umask(0o077)  # Only this user may connect.
     server.bind(path)
     server.listen()
     while True:
-        # One after the other: what a broken connection asked for is over before the next one asks.
+        # Serve one connection at a time, so that a broken connection's requests finish before new
+        # ones.
         connection, _ = server.accept()
         try:
             with connection, connection.makefile("rwb") as stream:
                 while (fields := read(stream)) is not None:
                     try:
-                        write(stream, b"ok", *answer(db, *fields))
+                        write(stream, b"ok", *handle_call(db, *fields))
                     except (sqlite3.Error, ValueError) as error:
                         write(stream, b"failed", str(error).encode())
         except OSError:
-            pass  # The agent has gone.
+            pass  # The agent disconnected.
 
 
 main(*sys.argv[1:])

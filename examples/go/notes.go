@@ -1,9 +1,9 @@
-// Notes writes down which nodes went down, in one row of the cluster that others write to as well.
+// Notes records which nodes went down, in a row that other clients also write to.
 //
 //	go run notes.go 127.0.0.1:7980 10.0.0.2:7980
 //
-// It needs the standard library alone. A token, where agents ask for one, is read where `murmur` has it: in the
-// file that MURMUR_TOKEN_FILE names, else in ~/.murmur/token.
+// It needs only the standard library. If agents require an API token, it is read as `murmur` reads
+// it: from the file named by MURMUR_TOKEN_FILE, or else from ~/.murmur/token.
 package main
 
 import (
@@ -23,22 +23,22 @@ import (
 
 const keyspace, key, lockName = "notes", "log", "notes"
 
-// Event is what every event has; each kind says more.
+// Event has the fields used here. Each kind of event has more.
 type Event struct{ Event, Time, Node string }
 
-// Refused is what an agent does not do, with its code and words.
-type Refused struct {
+// APIError is an error response from an agent.
+type APIError struct {
 	Status int
-	Why    struct{ Code, Message, Next string } `json:"error"`
+	Detail struct{ Code, Message, Next string } `json:"error"`
 }
 
-func (r *Refused) Error() string { return r.Why.Message + " " + r.Why.Next }
+func (r *APIError) Error() string { return r.Detail.Message + " " + r.Detail.Next }
 
-// patient is a connection to an agent. One whose host has died says nothing, and one that lives says something
-// every 15 s.
-type patient struct{ net.Conn }
+// idleTimeoutConn fails a read after 40 s of silence. A live agent sends something every 15 s, so
+// silence means that its host is down.
+type idleTimeoutConn struct{ net.Conn }
 
-func (c patient) Read(into []byte) (int, error) {
+func (c idleTimeoutConn) Read(into []byte) (int, error) {
 	c.SetReadDeadline(time.Now().Add(40 * time.Second))
 	return c.Conn.Read(into)
 }
@@ -46,12 +46,12 @@ func (c patient) Read(into []byte) (int, error) {
 var client = http.Client{Transport: &http.Transport{
 	DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		connection, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)
-		return patient{connection}, err
+		return idleTimeoutConn{connection}, err
 	},
 }}
 
-// token is empty where this user has none.
-func token() string {
+// readToken returns the API token, or an empty string if the user has none.
+func readToken() string {
 	path := os.Getenv("MURMUR_TOKEN_FILE")
 	if path == "" {
 		home, _ := os.UserHomeDir()
@@ -61,52 +61,53 @@ func token() string {
 	return strings.TrimSpace(string(text))
 }
 
-// ask gives the answer of one agent, which the caller closes.
-func ask(agent, method, path, body string, headers ...string) (*http.Response, error) {
+// call sends a request to one agent. The caller must close the response body.
+func call(agent, method, path, body string, headers ...string) (*http.Response, error) {
 	request, err := http.NewRequest(method, "http://"+agent+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	if token := token(); token != "" {
+	if token := readToken(); token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	for i := 0; i+1 < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
 	}
-	answer, err := client.Do(request)
-	if err != nil || answer.StatusCode < 400 {
-		return answer, err
+	response, err := client.Do(request)
+	if err != nil || response.StatusCode < 400 {
+		return response, err
 	}
-	defer answer.Body.Close()
-	refused := &Refused{Status: answer.StatusCode}
-	json.NewDecoder(answer.Body).Decode(refused)
-	return nil, refused
+	defer response.Body.Close()
+	apiError := &APIError{Status: response.StatusCode}
+	json.NewDecoder(response.Body).Decode(apiError)
+	return nil, apiError
 }
 
-// follow hands on what happens from now on. Another agent goes on when one is gone; some of it may then be told again.
-func follow(agents []string, types string, heard func(agent string, event Event)) {
+// follow passes new events to handle. If an agent fails, it switches to the next one, which may
+// repeat some events.
+func follow(agents []string, types string, handle func(agent string, event Event)) {
 	last := map[string]string{}
 	for i := 0; ; i++ {
 		agent := agents[i%len(agents)]
-		if err := listen(agent, types, last, heard); err != nil {
-			fmt.Printf("%s is gone: %v\n", agent, err)
+		if err := listen(agent, types, last, handle); err != nil {
+			fmt.Printf("%s is unavailable: %v\n", agent, err)
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
 }
 
-func listen(agent, types string, last map[string]string, heard func(string, Event)) error {
+func listen(agent, types string, last map[string]string, handle func(string, Event)) error {
 	headers := []string{}
 	if id, ok := last[agent]; ok {
 		headers = []string{"Last-Event-ID", id}
 	}
-	answer, err := ask(agent, "GET", "/v1/events?types="+types, "", headers...)
+	response, err := call(agent, "GET", "/v1/events?types="+types, "", headers...)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	fmt.Println("listening to", agent)
-	lines := bufio.NewReader(answer.Body)
+	lines := bufio.NewReader(response.Body)
 	for {
 		line, err := lines.ReadString('\n')
 		if err != nil {
@@ -121,55 +122,56 @@ func listen(agent, types string, last map[string]string, heard func(string, Even
 			if err := json.Unmarshal([]byte(value), &event); err != nil {
 				return err
 			}
-			heard(agent, event)
+			handle(agent, event)
 		}
 	}
 }
 
-// locked waits for a lock, and has it while work runs, which is given its token.
-func locked(agent, name string, work func(token int64) error) error {
+// withLock waits for a lock and holds it while work runs. It passes work the fencing token.
+func withLock(agent, name string, work func(token int64) error) error {
 	path := "/v1/locks/" + url.PathEscape(name)
-	stream, err := ask(agent, "POST", path+"?note=notes.go", "")
+	stream, err := call(agent, "POST", path+"?note=notes.go", "")
 	if err != nil {
 		return err
 	}
 	defer stream.Body.Close()
 	lines := json.NewDecoder(stream.Body)
-	var said struct {
+	var message struct {
 		Event string
 		Token int64
 	}
-	for said.Event != "granted" {
-		if err := lines.Decode(&said); err != nil {
+	for message.Event != "granted" {
+		if err := lines.Decode(&message); err != nil {
 			return err
 		}
 	}
-	err = work(said.Token)
-	// Others may have it at once: a stream that only breaks keeps it for two seconds.
-	if answer, err := ask(agent, "DELETE", fmt.Sprintf("%s?token=%d", path, said.Token), ""); err == nil {
-		answer.Body.Close()
+	err = work(message.Token)
+	// Release explicitly: if the stream only closes, the lock stays held for two more seconds.
+	if response, err := call(agent, "DELETE", fmt.Sprintf("%s?token=%d", path, message.Token), ""); err == nil {
+		response.Body.Close()
 	}
 	return err
 }
 
-// note adds a line to the row. Nobody else does so meanwhile, and the row refuses a token that is outdated.
-func note(agent, text string) error {
-	return locked(agent, lockName, func(token int64) error {
+// appendNote adds a line to the row. The lock excludes other writers, and the row rejects stale
+// tokens.
+func appendNote(agent, text string) error {
+	return withLock(agent, lockName, func(token int64) error {
 		row := fmt.Sprintf("/v1/kv/%s/%s?fence=%s:%d", keyspace, key, lockName, token)
-		answer, err := ask(agent, "GET", row, "")
+		response, err := call(agent, "GET", row, "")
 		if err != nil {
 			return err
 		}
-		defer answer.Body.Close()
+		defer response.Body.Close()
 		var before struct{ Value string }
-		if err := json.NewDecoder(answer.Body).Decode(&before); err != nil {
+		if err := json.NewDecoder(response.Body).Decode(&before); err != nil {
 			return err
 		}
-		// It is there already where only the answer to an earlier try was lost.
+		// The line is already there if an earlier attempt succeeded but its response was lost.
 		if strings.Contains(before.Value, text) {
 			return nil
 		}
-		written, err := ask(agent, "PUT", row, before.Value+text+"\n")
+		written, err := call(agent, "PUT", row, before.Value+text+"\n")
 		if err != nil {
 			return err
 		}
@@ -189,13 +191,13 @@ func main() {
 			return
 		}
 		text := fmt.Sprintf("%s %s went down, says Go", event.Time, event.Node)
-		// While a node dies, locks and rows may have to wait for it.
+		// Retry, because locks and rows can be briefly unavailable while a node is failing.
 		for i := 0; ; i++ {
-			err := note(agent, text)
+			err := appendNote(agent, text)
 			if err == nil {
 				break
 			}
-			fmt.Println("not noted yet:", err)
+			fmt.Println("write failed, retrying:", err)
 			agent = agents[i%len(agents)]
 			time.Sleep(200 * time.Millisecond)
 		}

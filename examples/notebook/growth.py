@@ -1,10 +1,10 @@
-"""How does the time until a crash is known grow with the cluster? Runs a sweep, loads its data and draws them.
+"""Runs a simulator sweep and plots how failure detection time grows with cluster size.
 
     python3 growth.py
     python3 growth.py --nodes 10,30,100,300 --seeds 1-50 --murmur "node ../../dist/murmur.js"
 
-Needs Python 3.9 and `murmur`; the picture also needs matplotlib. Each sweep is kept in a folder of its own, whose name is
-printed: after Ctrl-C the same command goes on there.
+Needs Python 3.9 and `murmur`; the plot also needs matplotlib. Each sweep is saved in its own
+folder, whose name is printed. After Ctrl-C, the same command resumes the sweep.
 """
 
 import argparse
@@ -18,14 +18,14 @@ import subprocess
 options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
 options.add_argument("--nodes", default="10,30,100")
 options.add_argument("--seeds", default="1-20")
-options.add_argument("--murmur", default="murmur", help="the command")
-given = options.parse_args()
+options.add_argument("--murmur", default="murmur", help="the murmur command to run")
+args = options.parse_args()
 
-FOLDER = pathlib.Path(f"growth-{given.nodes}-seeds-{given.seeds}")
+FOLDER = pathlib.Path(f"growth-{args.nodes}-seeds-{args.seeds}")
 print(f"in {FOLDER}")
 
-sweep = ["simulate", "detection", "--nodes", given.nodes, "--seeds", given.seeds, "--compare", "swim,lifeguard"]
-subprocess.run([*shlex.split(given.murmur), *sweep, "--data", FOLDER], check=True, stdout=subprocess.DEVNULL)
+sweep = ["simulate", "detection", "--nodes", args.nodes, "--seeds", args.seeds, "--compare", "swim,lifeguard"]
+subprocess.run([*shlex.split(args.murmur), *sweep, "--data", FOLDER], check=True, stdout=subprocess.DEVNULL)
 
 # One row for each run. With pandas: runs = pandas.read_csv(FOLDER / "runs.csv")
 with open(FOLDER / "runs.csv", newline="", encoding="utf-8") as file:
@@ -44,7 +44,7 @@ for protocol, sizes in seconds.items():
 try:
     from matplotlib import pyplot
 except ImportError:
-    raise SystemExit("For the picture: pip install matplotlib") from None
+    raise SystemExit("To plot the results: pip install matplotlib") from None
 
 figure, axes = pyplot.subplots(figsize=(7, 4), layout="constrained")
 for protocol, sizes in seconds.items():
@@ -56,4 +56,4 @@ axes.set_xticks(sizes, [str(size) for size in sizes], minor=False)
 axes.set_xticks([], minor=True)
 axes.legend()
 figure.savefig(FOLDER / "growth.png", dpi=200)
-print(f"drawn in {FOLDER / 'growth.png'}")
+print(f"plot saved to {FOLDER / 'growth.png'}")

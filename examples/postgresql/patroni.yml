@@ -1,4 +1,5 @@
-# /etc/patroni/config.yml of the host 10.0.0.1. On the others only `name` and the addresses differ.
+# /etc/patroni/config.yml for the host 10.0.0.1. On other hosts only `name` and the addresses
+# differ.
 scope: shop
 name: pg1
 
@@ -9,26 +10,28 @@ consul:
 restapi:
   listen: 10.0.0.1:8008
   connect_address: 10.0.0.1:8008
-  # Everybody who reaches this port may read. Whoever changes something there needs this, and `patronictl` reads it here.
+  # Anyone who can reach this port can read. Changes need these credentials, which `patronictl`
+  # reads from this file.
   authentication:
     username: patroni
     password: change-me-4
 
 bootstrap:
   dcs:
-    # A primary that is silent for so many seconds is replaced; Patroni takes 20 or more.
+    # A primary is replaced after this many seconds of silence. Patroni's minimum is 20.
     ttl: 30
     loop_wait: 10
     retry_timeout: 10
-    # No row that was acknowledged is lost when the primary dies, while at least one replica keeps up. Without any the
-    # primary goes on alone, and none takes over from it; with `synchronous_mode_strict: true` it refuses writes then.
+    # No acknowledged write is lost when the primary fails, as long as one replica keeps up. Without
+    # such a replica the primary continues alone, and failover is disabled. With
+    # `synchronous_mode_strict: true` it rejects writes instead.
     synchronous_mode: true
     postgresql:
       use_pg_rewind: true
   initdb:
     - encoding: UTF8
     - data-checksums
-    # Otherwise every user of this host would be let in without a password.
+    # Without these, every local user could connect without a password.
     - auth-local: peer
     - auth-host: scram-sha-256
   pg_hba:
@@ -42,7 +45,8 @@ postgresql:
   # Debian 12 has PostgreSQL 15, and Debian 13 has 17.
   bin_dir: /usr/lib/postgresql/15/bin
   pgpass: /var/lib/postgresql/shop.pgpass
-  # The same on all hosts, and yours: whoever reads this file can read the database.
+  # Choose your own passwords, the same on all hosts. Anyone who can read this file can read the
+  # database.
   authentication:
     superuser:
       username: postgres

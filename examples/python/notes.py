@@ -1,9 +1,9 @@
-"""Writes down which nodes went down, in one row of the cluster that others write to as well.
+"""Records which nodes went down, in a row that other clients also write to.
 
     python3 notes.py 127.0.0.1:7980 10.0.0.2:7980
 
-Needs Python 3.9 and no package. A token, where agents ask for one, is read where `murmur` has it: in the file
-that MURMUR_TOKEN_FILE names, else in ~/.murmur/token.
+Needs Python 3.9 and no packages. If agents require an API token, it is read as `murmur` reads it:
+from the file named by MURMUR_TOKEN_FILE, or else from ~/.murmur/token.
 """
 
 import contextlib
@@ -20,36 +20,36 @@ TOKEN = pathlib.Path(os.environ.get("MURMUR_TOKEN_FILE") or "~/.murmur/token").e
 HEADERS = {"Authorization": f"Bearer {TOKEN.read_text().strip()}"} if TOKEN.exists() else {}
 
 
-class Refused(Exception):
-    """What an agent does not do, with its code and words."""
+class ApiError(Exception):
+    """An error response from an agent."""
 
     def __init__(self, status, error):
         super().__init__(f"{error['message']} {error['next']}".strip())
         self.status, self.code = status, error["code"]
 
 
-# What an agent answers that stops or has no room, and what happens when none is there.
-TROUBLE = (Refused, OSError, http.client.HTTPException)
+# Raised if an agent rejects a request, for example while stopping, or cannot be reached.
+RETRYABLE_ERRORS = (ApiError, OSError, http.client.HTTPException)
 
 
-def ask(agent, method, path, body=None, headers=None, timeout=5):
-    """The answer of one agent, not read yet."""
+def call(agent, method, path, body=None, headers=None, timeout=5):
+    """Sends a request to one agent and returns the unread response."""
     connection = http.client.HTTPConnection(agent, timeout=timeout)
     connection.request(method, path, body, {**HEADERS, **(headers or {})})
-    answer = connection.getresponse()
-    if answer.status >= 400:
-        raise Refused(answer.status, json.load(answer)["error"])
-    return answer
+    response = connection.getresponse()
+    if response.status >= 400:
+        raise ApiError(response.status, json.load(response)["error"])
+    return response
 
 
 def events(agents, types):
-    """What happens from now on. Another agent goes on when one is gone; some of it may then be told again."""
+    """Yields new events. If an agent fails, switches to the next one, which may repeat some."""
     last = {}
     for agent in cycle(agents):
         try:
-            # An agent says something every 15 s.
+            # A live agent sends something every 15 s, so a 40 s timeout detects a dead host.
             headers = {"Last-Event-ID": last[agent]} if agent in last else {}
-            lines = ask(agent, "GET", f"/v1/events?types={types}", None, headers, 40)
+            lines = call(agent, "GET", f"/v1/events?types={types}", None, headers, 40)
             print(f"listening to {agent}", flush=True)
             for line in lines:
                 field, _, value = line.decode().rstrip("\n").partition(": ")
@@ -57,12 +57,12 @@ def events(agents, types):
                     last[agent] = value
                 if field == "data":
                     yield agent, json.loads(value)
-        except TROUBLE as error:
-            print(f"{agent} is gone: {error}", flush=True)
+        except RETRYABLE_ERRORS as error:
+            print(f"{agent} is unavailable: {error}", flush=True)
 
 
 def cycle(agents):
-    """One after the other, for ever, without haste."""
+    """Yields the agents round-robin forever, with a short delay between them."""
     while True:
         for agent in agents:
             yield agent
@@ -71,32 +71,33 @@ def cycle(agents):
 
 @contextlib.contextmanager
 def lock(agent, name):
-    """Waits for a lock and has it until the block ends; gives its token."""
+    """Waits for a lock, holds it for the `with` block, and yields its fencing token."""
     path = f"/v1/locks/{quote(name, safe='')}"
-    with ask(agent, "POST", f"{path}?note=notes.py") as lines:
+    with call(agent, "POST", f"{path}?note=notes.py") as lines:
         for line in lines:
-            said = json.loads(line)
-            if said["event"] == "granted":
+            message = json.loads(line)
+            if message["event"] == "granted":
                 break
         else:
-            raise ConnectionError("the agent ended before the lock was granted")
+            raise ConnectionError("the stream ended before the lock was granted")
         try:
-            yield said["token"]
+            yield message["token"]
         finally:
-            # Others may have it at once: a stream that only breaks keeps it for two seconds.
-            with contextlib.suppress(*TROUBLE):
-                ask(agent, "DELETE", f"{path}?token={said['token']}").read()
+            # Release explicitly: if the stream only closes, the lock stays held for two more
+            # seconds.
+            with contextlib.suppress(*RETRYABLE_ERRORS):
+                call(agent, "DELETE", f"{path}?token={message['token']}").read()
 
 
-def note(agent, text):
-    """Adds a line to the row. Nobody else does so meanwhile, and the row refuses a token that is outdated."""
+def append_note(agent, text):
+    """Adds a line to the row. The lock excludes other writers, and the row rejects stale tokens."""
     row = f"/v1/kv/{KEYSPACE}/{KEY}"
     with lock(agent, LOCK) as token:
         fence = f"?fence={LOCK}:{token}"
-        before = json.load(ask(agent, "GET", row + fence))["value"] or ""
-        # It is there already where only the answer to an earlier try was lost.
+        before = json.load(call(agent, "GET", row + fence))["value"] or ""
+        # The line is already there if an earlier attempt succeeded but its response was lost.
         if text not in before:
-            ask(agent, "PUT", row + fence, f"{before}{text}\n".encode()).read()
+            call(agent, "PUT", row + fence, f"{before}{text}\n".encode()).read()
 
 
 def main(agents):
@@ -104,13 +105,13 @@ def main(agents):
         if event["event"] != "member.down":
             continue
         text = f"{event['time']} {event['node']} went down, says Python"
-        # While a node dies, locks and rows may have to wait for it.
+        # Retry, because locks and rows can be briefly unavailable while a node is failing.
         for other in cycle([agent, *agents]):
             try:
-                note(other, text)
+                append_note(other, text)
                 break
-            except TROUBLE as error:
-                print(f"not noted yet: {error}", flush=True)
+            except RETRYABLE_ERRORS as error:
+                print(f"write failed, retrying: {error}", flush=True)
         print(text, flush=True)
 
 

@@ -1,15 +1,15 @@
 # A bad day in two datacenters. Run it: murmur simulate examples/scenarios/bad-day.yaml --seed 3
-# Times are milliseconds, or texts such as 250 ms, 20 s, 1.5 min, counted from the start.
+# Times count from the start. They are milliseconds, or strings such as 250 ms, 20 s or 1.5 min.
 name: bad-day
 
-# A number of nodes is enough (n1, n2, ...); list them to set datacenters and racks.
+# A node count is enough (n1, n2, ...). List the nodes to set datacenters and racks.
 nodes:
   - { name: a1, dc: east, rack: r1 }
   - { name: a2, dc: east, rack: r2 }
   - { name: a3, dc: east, rack: r3 }
   - { name: b1, dc: west, rack: r1 }
   - { name: b2, dc: west, rack: r2 }
-  - { name: b3, dc: west, rack: r3, startAt: null } # only a step starts it
+  - { name: b3, dc: west, rack: r3, startAt: null } # started by a step below
 
 # Without `between` a link applies to all nodes; later entries win.
 links:
@@ -29,5 +29,5 @@ steps:
   - { at: 100 s, fault: { kind: publish, node: a1, key: colour, value: green } }
   - { at: 110 s, fault: { kind: leave, nodes: [b2] } }
 
-# Time after the last fault; at its end all nodes must agree.
+# The recovery period after the last fault. All nodes must agree by its end.
 calm: 30 s

@@ -17,7 +17,7 @@ capabilities: { drop: [ALL] }
 {{ ternary "http" "https" (empty .Values.tls) }}://{{ .Release.Name }}-api:7980
 {{- end }}
 
-{{- /* The names of all pods, with a space between them. */}}
+{{- /* The names of all pods, separated by spaces. */}}
 {{- define "murmur.pods" -}}
 {{- $pods := list }}
 {{- range $rack := .Values.racks }}
@@ -28,8 +28,8 @@ capabilities: { drop: [ALL] }
 {{- join " " $pods }}
 {{- end }}
 
-{{- /* Variables of the commands that ask agents. */}}
-{{- define "murmur.asking" -}}
+{{- /* Environment variables that point the CLI at the agents' API. */}}
+{{- define "murmur.clientEnv" -}}
 - { name: MURMUR_API, value: '{{ include "murmur.api" . }}' }
 - { name: MURMUR_TOKEN_FILE, value: /etc/murmur/secret/token }
 {{- if .Values.tls }}
@@ -53,7 +53,7 @@ capabilities: { drop: [ALL] }
 
 {{- /* The settings of all agents, as YAML. */}}
 {{- define "murmur.settings" -}}
-{{- /* The volume itself is root's: the agent makes a folder there that is closed to others. */}}
+{{- /* Root owns the volume, so the agent creates a private subdirectory in it. */}}
 {{- $own := dict
   "bind" (ternary "[::]:7946" "0.0.0.0:7946" .Values.ipv6)
   "seeds" (list (printf "%s:7946" .Release.Name))
@@ -67,8 +67,8 @@ capabilities: { drop: [ALL] }
 {{- merge (dict) .Values.settings $own | toYaml }}
 {{- end }}
 
-{{- /* What the pods of agents and of Jobs need to start at all. */}}
-{{- define "murmur.placing" -}}
+{{- /* Pull secrets and tolerations, shared by the pods of agents and Jobs. */}}
+{{- define "murmur.scheduling" -}}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -12,7 +12,7 @@ metadata:
 spec:
   serviceName: {{ $.Release.Name }}
   replicas: {{ $rack.replicas }}
-  # Agents that start wait for each other.
+  # Start pods in parallel, because starting agents wait for each other.
   podManagementPolicy: Parallel
   selector: { matchLabels: *labels }
   persistentVolumeClaimRetentionPolicy: {{- toYaml $.Values.storage.retention | nindent 4 }}
@@ -28,7 +28,7 @@ spec:
       terminationGracePeriodSeconds: {{ add ($.Values.stopTimeout | default $.Values.patience) 20 }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      {{- include "murmur.placing" $ | indent 6 }}
+      {{- include "murmur.scheduling" $ | indent 6 }}
       {{- with $rack.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -37,7 +37,7 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: { matchLabels: *labels }
-      # By the name that its certificate has, a pod asks its own agent.
+      # Resolve the name in the API certificate to loopback, so that a pod queries its own agent.
       hostAliases: [{ ip: '{{ ternary "::1" "127.0.0.1" $.Values.ipv6 }}', hostnames: ['{{ $.Release.Name }}-api'] }]
       securityContext:
         runAsNonRoot: true
@@ -45,8 +45,9 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       initContainers:
-        # The volume of a node that was decommissioned: others have all that it kept, and its pod is wanted again. Not
-        # in the agent's own container, which starts once more when the node has left.
+        # Clears the volume of a decommissioned node whose pod is scaled up again; other nodes
+        # already have its data. This is an init container because the agent's container also
+        # restarts right after the node leaves.
         - name: renew
           image: {{ $.Values.image }}
           command:
@@ -58,19 +59,19 @@ spec:
       containers:
         - name: agent
           image: {{ $.Values.image }}
-          # Here MURMUR_API is for commands: it says where to ask, not where to listen.
+          # The flag sets the listen address, because MURMUR_API here is the target of the CLI.
           args: [agent, --config, /etc/murmur/agent.yaml, --api, '{{ $all }}:7980']
           env:
             - { name: MURMUR_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: ADDRESS, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: MURMUR_ADVERTISE, value: '[$(ADDRESS)]:7946' }
             - { name: MURMUR_RACK, value: {{ quote $rack.name }} }
-            {{- include "murmur.asking" $ | nindent 12 }}
+            {{- include "murmur.clientEnv" $ | nindent 12 }}
           ports:
             - { name: gossip, containerPort: 7946 }
             - { name: gossip-udp, containerPort: 7946, protocol: UDP }
             - { name: api, containerPort: 7980 }
-          # An agent that stands still cannot do what preStop asks for: it is not waited for.
+          # A hung agent cannot complete preStop, so failed probes use a short grace period.
           startupProbe:
             httpGet: { path: /livez, port: api, scheme: {{ $scheme }} }
             periodSeconds: 2
@@ -84,8 +85,8 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Services may send clients here for another moment. Then one pod at a time stops, of all racks: each
-                # goes down while it has the lock, and the next one is not allowed to before it is back.
+                # Sleep first, because Services may still route clients here. The lock makes pods
+                # stop one at a time across all racks, and the drain waits until stopping is safe.
                 command:
                   - sh
                   - -c

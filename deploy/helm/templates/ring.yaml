@@ -1,7 +1,7 @@
-{{- /* Without any pod the cluster is paused: nobody can be asked, or is to take over. */}}
+{{- /* With no pods the cluster is paused: there is no agent to query or to take over ranges. */}}
 {{- $pods := include "murmur.pods" . }}
 {{- if $pods }}
-{{- /* With --reuse-values, a release of an earlier chart has no such value. */}}
+{{- /* With --reuse-values, a release of an older chart has no inTurn value. */}}
 {{- $inTurn := and (gt (len .Values.racks) 1) (ne (toString .Values.inTurn) "false") }}
 {{- $sets := list }}
 {{- range .Values.racks }}
@@ -17,7 +17,7 @@ kind: {{ $kind }}
 metadata:
   name: {{ $name }}
   labels: {{- include "murmur.labels" $ | nindent 4 }}
-  {{- /* Those of the other Job are no hooks: it goes on when Helm has stopped to wait for it. */}}
+  {{- /* The found Job's RBAC objects are not hooks, because that Job continues after Helm times out. */}}
   {{- if eq $task "shrink" }}
   annotations:
     helm.sh/hook: {{ $when }}
@@ -47,16 +47,16 @@ spec:
   backoffLimit: 1
   template:
     spec:
-      # One that failed stays, with its log.
+      # Keep a failed pod, so that its log can be read.
       restartPolicy: Never
-      # As the first process of a container, Node does not end at SIGTERM.
+      # Node ignores SIGTERM when it is PID 1.
       terminationGracePeriodSeconds: 1
       automountServiceAccountToken: {{ $inTurn }}
       {{- if $inTurn }}
       serviceAccountName: {{ $name }}
       {{- end }}
       enableServiceLinks: false
-      {{- include "murmur.placing" $ | indent 6 }}
+      {{- include "murmur.scheduling" $ | indent 6 }}
       securityContext: { runAsNonRoot: true, fsGroup: 7946, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: ring
@@ -64,14 +64,14 @@ spec:
           command: [node, /opt/murmur/deploy/helm/ring.mjs]
           args: {{- concat (list $task (printf "%s-" $.Release.Name)) (splitList " " $pods) | toYaml | nindent 12 }}
           env:
-            {{- include "murmur.asking" $ | nindent 12 }}
+            {{- include "murmur.clientEnv" $ | nindent 12 }}
             {{- if $inTurn }}
             - { name: RACKS, value: {{ join " " $sets | quote }} }
             {{- end }}
             {{- if eq $task "shrink" }}
             - { name: TMPDIR, value: /dev/shm }
             - { name: SETTINGS, value: {{ include "murmur.settings" $ | fromYaml | toJson | replace "$" "$$" | quote }} }
-            # Before a change this is still what the running pods were made with.
+            # In a pre-upgrade hook, the ConfigMap still describes the running pods.
             {{- range $variable, $key := dict "RUNNING_API" "api" "RUNNING_PODS" "pods" }}
             - name: {{ $variable }}
               valueFrom: { configMapKeyRef: { name: {{ $.Release.Name }}, key: {{ $key }}, optional: true } }

@@ -1,4 +1,4 @@
-# Agents find each other here, also before they are ready.
+# The headless Service through which agents discover each other, even before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ spec:
     - { name: gossip, port: 7946 }
     - { name: gossip-udp, port: 7946, protocol: UDP }
 ---
-# Programs ask any agent that is ready.
+# The Service for applications. It routes to any ready agent.
 apiVersion: v1
 kind: Service
 metadata:

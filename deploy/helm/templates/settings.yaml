@@ -4,7 +4,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "murmur.labels" . | nindent 4 }}
 data:
-  # How these pods are asked, for whoever is to change them.
+  # Tells the hook Job of the next upgrade how to reach the running pods.
   api: {{ include "murmur.api" . }}
   pods: {{ include "murmur.pods" . | quote }}
   agent.yaml: |
