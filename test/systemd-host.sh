@@ -1,7 +1,8 @@
 #!/bin/sh
-# Boots the Debian in a folder: its systemd runs in namespaces of its own, without a network, and ends with this process.
+# Boots the Debian root file system in FOLDER. Its systemd runs in private namespaces, without a
+# network, and exits with this process.
 #   systemd-host.sh FOLDER
-# Needs root, and a machine whose control groups are of version 1, alone or beside version 2.
+# Needs root, and cgroup v1 or the hybrid layout.
 set -eu
 root=$1
 if [ $# = 1 ]; then

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# The ways in that load packages: from a checkout, by npm and by pipx; and Docker. Only installing has the network of the machine;
-# agents run afterwards, on hosts that have the same folders.
+# Tests the installation methods that download packages (a checkout, npm and pipx), and `docker
+# load`. Only the installation has network access. Agents run afterwards, on hosts that mount the
+# same directories.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 folder=$WORK/ways
 rm -rf "$folder"
 mkdir -p "$folder"/{opt,bin,program}
-source_to "$folder/checkout"
+copy_source "$folder/checkout"
 cp -a "$WORK/node" "$folder/local"
 online() { # IMAGE FOLDER SCRIPT
   podman run --rm --name "$space-making" --network host "${shared[@]}" --volume "$CHECKOUT/release:/release:ro" --workdir "$2" \
@@ -17,33 +18,33 @@ shared=(--volume "$folder/local:/usr/local" --volume "$folder/checkout:/path/to/
 with_npm() { online debian:bookworm-slim "$@"; }
 hosts debian:bookworm-slim --interactive --init "${shared[@]}"
 check 'npm installs the command from a checkout' with_npm /path/to/checkout "$(said docs/install.md 'npm install --global "')"
-check 'its agent keeps a row' keeps_row 1
+check 'an agent installed from a checkout keeps a row across a restart' row_survives_restart 1
 with_npm / 'npm uninstall --global murmuration-cluster; ! command -v murmur' >/dev/null 2>&1
-check 'npm installs it from the file of the release' with_npm /release "$(said docs/install.md 'npm install --global ./')"
-check 'its agent keeps a row' keeps_row 1
+check 'npm installs the command from the release tarball' with_npm /release "$(said docs/install.md 'npm install --global ./')"
+check 'an agent installed from the tarball keeps a row across a restart' row_survives_restart 1
 check 'npm installs the library from a checkout' with_npm /program "npm init --yes; $(said docs/install.md 'npm install "./')"
-in=/program check 'a program imports it' on 1 "node --input-type module --eval \"import { runAgent } from 'murmuration-cluster'\""
-five() {
-  started 2 "{ cd /path/to/checkout; $(said README.md 'npm start')
+in=/program check 'an application imports the library' on 1 "node --input-type module --eval \"import { runAgent } from 'murmuration-cluster'\""
+start_five_agents() {
+  start_in_background 2 "{ cd /path/to/checkout; $(said README.md 'npm start')
     }" && within 180 on 2 'murmur status | grep "5 up; settled"' || ! on 2 'tail log'
 }
-check 'npm start has five agents in one ring' five
-no_hosts
+check 'npm start forms a ring of five agents' start_five_agents
+remove_hosts
 
 image_with pipx debian:bookworm-slim 'apt-get install pipx'
 shared=(--volume "$folder/opt:/opt" --volume "$folder/bin:/usr/local/bin")
 hosts pipx --interactive --init "${shared[@]}" --entrypoint sh
-check 'pipx installs it without Node' online pipx /release "! command -v node && $(said docs/install.md 'PIPX_HOME=')"
-check 'its agent keeps a row' keeps_row 1
-check 'the files of a service are where the page says' on 1 "cd $(said docs/install.md '/opt/pipx/'); ls agent.yaml murmur.service"
-no_hosts
+check 'pipx installs the command on a host without Node' online pipx /release "! command -v node && $(said docs/install.md 'PIPX_HOME=')"
+check 'an agent installed with pipx keeps a row across a restart' row_survives_restart 1
+check 'the service files are at the documented path' on 1 "cd $(said docs/install.md '/opt/pipx/'); ls agent.yaml murmur.service"
+remove_hosts
 rm -rf "$folder"
 
-# Debian's Docker, on a host of its own. There it can load an image, but not start one.
+# Debian's Docker, inside a container. There it can load an image, but not run one.
 image_with docker debian:bookworm-slim 'apt-get install docker.io'
 hosts docker --interactive --init --entrypoint sh
-started 1 'dockerd --iptables=false --ip-forward=false --bridge=none --storage-driver vfs'
+start_in_background 1 'dockerd --iptables=false --ip-forward=false --bridge=none --storage-driver vfs'
 within 60 on 1 'docker info' >/dev/null 2>&1 || on 1 'tail log'
 in=/release check 'Docker loads the image, with its health check' on 1 "$(said docs/install.md 'podman load' | sed s/podman/docker/)
   docker inspect --format '{{.Config.Healthcheck.Test}}' localhost/murmur:0.2.0 | grep MURMUR_HEALTH_FILE"
-verdict
+print_summary

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# A real Kubernetes cluster of one node, in namespaces and a control group of its own:
-#   cluster.sh up            starts it; needs root, and tools.sh and bases.sh before
+# A real single-node Kubernetes cluster, in its own namespaces and cgroup:
+#   cluster.sh up            starts it; needs root, and a prior run of tools.sh and bases.sh
 #   cluster.sh run COMMAND   runs a command in it, such as `kubectl get pods`
 #   cluster.sh load IMAGE    copies an image from podman to the node
-#   cluster.sh down          ends all of it, with its pods; the files stay in $WORK
-#   cluster.sh api COMMAND   runs a command beside an API alone, which ends with it; needs root, etcd, kube-apiserver, kubectl
-# All processes are in one PID namespace: when its first process ends, the kernel ends the others.
+#   cluster.sh down          stops it and its pods; the files stay in $WORK
+#   cluster.sh api COMMAND   runs a command against a temporary API server; needs root, etcd, kube-apiserver, kubectl
+# All processes share one PID namespace, so the kernel kills them when its first process exits.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 node=$WORK/node1 group=k8-murmur
@@ -48,7 +48,7 @@ kubeconfig() { # FILE CERTIFICATE
   kubectl config --kubeconfig "$1" use-context k8
 }
 
-# The first process of the namespaces: it mounts what containers need, and takes in orphans.
+# PID 1 of the namespaces: it mounts what containers need, and reaps orphaned processes.
 holder() {
   mount --make-rprivate /
   mount -t proc proc /proc
@@ -65,7 +65,7 @@ holder() {
   mount -t tmpfs tmpfs /var/log
   mkdir -p /run/lock
   mount --bind "$node/kubelet" /var/lib/kubelet
-  # The kubelet would set these for the whole machine. It finds here that they are as it wants them.
+  # The kubelet would set these sysctls machine-wide. Mount the expected values over them instead.
   while read -r name value; do
     echo "$value" >"$node/sysctl-${name//\//-}"
     mount --bind "$node/sysctl-${name//\//-}" "/proc/sys/$name"
@@ -176,11 +176,11 @@ start_api() {
     --kubelet-preferred-address-types InternalIP --service-account-issuer https://kubernetes.default.svc --allow-privileged
 }
 
-# An API needs neither mounts nor control groups, so this runs on any Linux.
-api() { exec unshare --net --pid --fork --kill-child "$method/cluster.sh" api_inside "$@"; }
+# An API server needs neither mounts nor cgroups, so this runs on any Linux.
+api() { exec unshare --net --pid --fork --kill-child "$scripts/cluster.sh" api_inside "$@"; }
 api_inside() {
   inside() { exec "$@"; }
-  # Half a minute of life leaves little garbage: collecting it would take a good part of the time.
+  # The servers run for only about 30 s, so trade memory for less garbage collection.
   export GOGC=800
   ip link set lo up
   rm -rf "$node/etcd"
@@ -191,7 +191,7 @@ api_inside() {
 }
 
 up() {
-  if [ -e "$node/holder" ] && kill -0 "$(cat "$node/holder")" 2>/dev/null; then echo 'it runs already'; return; fi
+  if [ -e "$node/holder" ] && kill -0 "$(cat "$node/holder")" 2>/dev/null; then echo 'the cluster is already running'; return; fi
   credentials
   kubeconfig "$node/kubelet.conf" kubelet >/dev/null
   settings
@@ -202,8 +202,8 @@ up() {
     for file in cpuset.cpus cpuset.mems; do
       if [ -e "$tree$file" ]; then cat "$tree$file" >"$tree$group/$file"; fi
     done
-    # One processor is enough, and leaves the others to whoever else works here.
-    # With the shares of one process it would stand still beside ten others.
+    # Limit the cluster to one CPU, but raise its shares so that it is not starved on a busy
+    # machine.
     if [ -e "$tree$group/cpu.cfs_quota_us" ]; then
       echo 100000 >"$tree$group/cpu.cfs_quota_us"
       echo 4096 >"$tree$group/cpu.shares"
@@ -212,7 +212,7 @@ up() {
   (
     for tree in /sys/fs/cgroup/*/"$group"; do echo "$BASHPID" >"$tree/cgroup.procs"; done
     export WORK
-    exec unshare --mount --net --pid --cgroup --ipc --uts --fork "$method/cluster.sh" holder
+    exec unshare --mount --net --pid --cgroup --ipc --uts --fork "$scripts/cluster.sh" holder
   ) </dev/null >"$node/log/holder" 2>&1 &
   local outer=$!
   disown
@@ -230,7 +230,7 @@ up() {
     --hostname-override node1 --root-dir /var/lib/kubelet
   daemon proxy kube-proxy --config "$node/proxy.yaml" --hostname-override node1
   daemon dns coredns -conf "$node/Corefile"
-  daemon volumes "$method/volumes.sh" "$node/volumes"
+  daemon volumes "$scripts/volumes.sh" "$node/volumes"
   kube apply -f "$node/first.yaml" >/dev/null
   within 60 kube wait --for condition=Ready node/node1 --timeout 5s >/dev/null 2>&1
   within 30 kube get serviceaccount default >/dev/null 2>&1
@@ -239,7 +239,7 @@ up() {
 
 kube() { (inside kubectl "$@"); }
 
-# The image that holds the network of a pod.
+# Builds and loads the pause image, which holds a pod's network namespace.
 pause() {
   if ! podman image exists localhost/pause:1; then
     local new

@@ -1,6 +1,6 @@
-"""Murmuration, as the lab drives it: one `murmur agent` a node, watched through its JSON log lines.
+"""Adapter for Murmuration: one `murmur agent` per node, observed through its JSON log.
 
-MURMUR names the command (default: `murmur` on the PATH; `node dist/murmur.js` of a checkout, say).
+MURMUR names the command (default: `murmur` on the PATH; for a checkout, use `node dist/murmur.js`).
 """
 import json
 import os
@@ -14,7 +14,7 @@ KIND = {"member.up": "alive", "member.down": "failed", "member.left": "left", "m
 
 
 class READY:
-    """The line after which others may join."""
+    """Matches the log line after which other agents may join."""
 
     @staticmethod
     def search(line):
@@ -47,7 +47,7 @@ def parse(line):
 
 
 def members(addr, run):
-    """What one agent says of its members now, name -> status; run(argv) runs inside the agent's namespace."""
+    """One agent's current members, as name -> status. run(argv) runs inside the agent's namespace."""
     nodes = json.loads(run([*MURMUR, "status", "--api", f"http://{addr}:7980", "--json"]))["nodes"]
     return {n["name"]: "left" if n["state"] == "left" else {"up": "alive", "suspect": "alive", "down": "failed"}[n["liveness"]]
             for n in nodes}

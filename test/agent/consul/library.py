@@ -1,6 +1,7 @@
-"""
-What Patroni makes of answers. It is given ports of 127.0.0.1, each with a server that gives every request the same answer.
-For each kind of request it prints, in their order, what the library for Consul returns, or how Patroni takes its error.
+"""Shows how Patroni interprets Consul API responses.
+
+The arguments are ports on 127.0.0.1, each with a server that returns one fixed response. For each
+kind of request, prints per port what the Consul library returns or how Patroni treats its error.
 """
 import json
 import socket
@@ -26,14 +27,14 @@ REQUESTS = {
 }
 
 
-def taken(request, port):
+def outcome(request, port):
     client = ConsulClient(host='127.0.0.1', port=port)
     client.http.set_ttl(15.0)
     try:
         return json.dumps(request(client), separators=(',', ':'))
     except (InvalidSession, InvalidSessionTTL, NotFound) as error:
         return type(error).__name__
-    # As `retry_exceptions` in Patroni.
+    # The same list as `retry_exceptions` in Patroni.
     except (ConsulInternalError, HTTPException, HTTPError, socket.error):
         return 'asks again'
     except ConsulException:
@@ -43,4 +44,4 @@ def taken(request, port):
 
 
 if __name__ == '__main__':
-    print(json.dumps({name: [taken(request, port) for port in sys.argv[1:]] for name, request in REQUESTS.items()}))
+    print(json.dumps({name: [outcome(request, port) for port in sys.argv[1:]] for name, request in REQUESTS.items()}))
