@@ -1,6 +1,6 @@
 /**
- * The library: run an agent inside a program of your own, or drive the bare machine of a node from
- * a host of your own. Only what stands here is public.
+ * The library's entry point: run an agent inside your application, or drive a node's state machine
+ * from your own host. Only the names exported here are public.
  */
 export { agentSettings } from './agent/configuration/settings.js'
 export { configurationOf, loadConfiguration } from './agent/configuration/configuration.js'
@@ -105,7 +105,7 @@ export type {
 } from './rows/requests/hosted-plane.js'
 export type { Put, Serial, Wall } from './rows/requests/data-plane.js'
 export type { Failure, RingReader, Trouble } from './rows/requests/coordinator.js'
-/** Their names in earlier releases. */
+/** Aliases from earlier releases. */
 export type { RingReader as Outlook } from './rows/requests/coordinator.js'
 export type { RingAccess as Standing } from './rows/requests/replica.js'
 export { needsOf } from './rows/requests/consistency.js'

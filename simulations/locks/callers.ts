@@ -1,8 +1,10 @@
 /**
- * Simulated clients of the locks, some on each agent. Each asks for a lock, adds to a counter with the token of the
- * lock, releases it, and asks again. Some give up while they wait, and some still write after they have lost the lock.
+ * Simulated lock clients, several per agent. Each client acquires a lock, increments a counter
+ * using the fencing token, releases the lock and repeats. Some clients cancel while waiting, and
+ * some write after they have lost the lock.
  *
- * Some are commands: processes beside the agent, which work on while it stands still or has died, and need a while to end.
+ * Some clients model external commands: separate processes that keep running while their agent is
+ * paused or dead, and that take time to stop.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -19,20 +21,23 @@ interface Caller {
   readonly life: number
   readonly name: string
   readonly claim: number
-  /** Whether this is the one request at the end of a run, after which the caller does not ask again. */
+  /** Whether this is the final request of a run, after which the client makes no more. */
   readonly isLast: boolean
-  /** How long it holds the lock; undefined: for a time that is drawn. */
+  /** How long the client holds the lock. If undefined, the duration is random. */
   readonly span: Millis | undefined
   readonly isCommand: boolean
   holding: Holding | undefined
 }
 
-/** Between two signs of life of an agent to a command. */
+/** Interval between the heartbeats that an agent sends to an external command. */
 const BEAT: Millis = 300
 
-/** How many locks a caller asks for, where it asks for several at once. */
+/** Number of locks that a client requests in one batch. */
 const TOGETHER = 3
-/** With so many callers none asks for several locks at once: each of these would go on as a caller of its own. */
+/**
+ * No batches are requested at or above this many clients, because each lock in a batch continues as
+ * a separate client.
+ */
 const CROWD = 200
 
 export class Callers {
@@ -40,7 +45,7 @@ export class Callers {
   private readonly checks: LockChecks
   private readonly random: Random
   private readonly load: LockLoad
-  /** By claim; bounded by the callers of the load. */
+  /** Keyed by request ID; bounded by the clients of the load. */
   private readonly callers = new Map<number, Caller>()
   private claims = 0
   private names = 0
@@ -56,17 +61,19 @@ export class Callers {
     this.commands = random.fork('commands')
   }
 
-  /** Starts the callers on an agent that has started. */
+  /** Starts the clients of an agent that has just started. */
   begin(host: VirtualLockHost): void {
     this.pauses.begin(host, this.load.callers, () => this.askForSome(host))
   }
 
-  /** Ends the callers on an agent that is about to end, and waits for them. */
+  /** Stops the clients of an agent that is shutting down gracefully. Their work ends at once. */
   end(host: VirtualLockHost): void {
     for (const caller of this.callers.values()) if (caller.host === host) this.forget(caller)
   }
 
-  /** The agent has died. Commands hear nothing of it any more, and end after that. */
+  /**
+   * Handles the crash of an agent. Its external commands stop only after they miss its heartbeats.
+   */
   kill(host: VirtualLockHost): void {
     for (const caller of this.callers.values()) {
       if (caller.host !== host) continue
@@ -75,33 +82,35 @@ export class Callers {
     }
   }
 
-  /** Makes no further requests. Callers that have a lock still release it; the others give up. */
+  /**
+   * Stops making requests. Clients that hold a lock still release it, and waiting clients cancel.
+   */
   stop(): void {
     this.pauses.end()
     const waiting = [...this.callers.values()].filter(({ holding }) => holding === undefined)
     for (const caller of waiting) this.giveUp(caller)
   }
 
-  /** Asks once for each of these locks, at the end of a run. */
+  /** Requests each of these locks once, at the end of a run. */
   askForAll(host: VirtualLockHost, names: readonly string[], span: Millis = 1): void {
     this.ask(host, names, true, span)
   }
 
-  /** Whether any caller has this lock. */
+  /** Whether any client holds this lock. */
   hasLock(name: string): boolean {
     return [...this.callers.values()].some(
       (each) => each.name === name && each.holding !== undefined,
     )
   }
 
-  /** The agents whose callers want this lock or have it. */
+  /** Returns the names of the agents whose clients hold this lock or wait for it. */
   wanting(name: string): readonly string[] {
     return [...this.callers.values()].flatMap((each) =>
       each.name === name ? [each.host.name] : [],
     )
   }
 
-  /** The callers that are not done yet, in words. */
+  /** Descriptions of the clients that have not finished, for failure messages. */
   get waiting(): readonly string[] {
     return [...this.callers.values()].map(({ host, name }) => `${host.name} for ${name}`)
   }
@@ -133,13 +142,16 @@ export class Callers {
     const counter = this.checks.counterOf(name)
     const value = counter.read(token)
     const span = caller.span ?? this.random.between(0, this.load.hold)
-    // The write arrives even if the lock was lost or the process has ended meanwhile.
+    // The write arrives even if the lock was lost or the process has exited in the meantime.
     this.world.after(this.random.between(0, span), () => this.count(holding, value))
     this.world.whenAwake(host, caller.life, span, () => this.giveBack(caller))
     if (caller.isCommand) this.listen(caller, this.world.now)
   }
 
-  /** A command ends when its agent says nothing for too long. The agent gives the lock back some time after that. */
+  /**
+   * Stops an external command if its agent sends no heartbeat for too long. The agent releases the
+   * lock some time later.
+   */
   private listen(caller: Caller, heard: Millis): void {
     const { world } = this
     const { host, life, claim } = caller
@@ -213,7 +225,11 @@ export class Callers {
     this.world.tell(host, { kind: 'lock.acquire', claims })
   }
 
-  /** @param toldAfter when a command is told to end; undefined: its work is done */
+  /**
+   * Removes a client and records when its work under the lock ends.
+   * @param toldAfter delay until an external command is signalled to stop, or undefined if its work
+   *   is done
+   */
   private forget(caller: Caller, expired = false, toldAfter?: Millis): void {
     const { claim, holding, isCommand } = caller
     this.callers.delete(claim)

@@ -1,6 +1,7 @@
 /**
- * The voters of the locks, as successive ring records name them. They change again only when a majority of the newest
- * ones has copied the locks of those before.
+ * The sequence of lock voter configurations, as successive ring records would define them. A
+ * reconfiguration can start only after a majority of the newest voters has completed the state
+ * transfer from the previous voters.
  */
 import { known } from '../../src/base/assert.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -9,7 +10,10 @@ import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 export class Committees {
   /** Oldest first; bounded by the scenario. */
   readonly seats: LockVoters[]
-  /** The newest voters that have copied the locks; bounded by the voters. */
+  /**
+   * The voters of the newest configuration that have completed state transfer; bounded by the
+   * voters.
+   */
   private readonly copied = new Set<HostId>()
   private epoch = 1
 
@@ -18,10 +22,14 @@ export class Committees {
   }
 
   get newest(): LockVoters {
-    return known(this.seats.at(-1), 'a committee')
+    return known(this.seats.at(-1), 'a voter configuration exists')
   }
 
-  /** Changes the voters. @returns false where they are the same, or the last change is still under way */
+  /**
+   * Starts a reconfiguration.
+   * @returns false if the set of voters is empty or unchanged, or the previous reconfiguration is
+   *   still in progress
+   */
   change(voters: readonly HostId[]): boolean {
     const { newest } = this
     const next = [...voters].sort()
@@ -31,14 +39,17 @@ export class Committees {
     return true
   }
 
-  /** Makes others the voters, without the locks and texts that there were. */
+  /** Installs new voters without state transfer, discarding all locks and value registers. */
   beginAnew(voters: readonly HostId[]): void {
     const epoch = ++this.epoch
     const resets = this.newest.resets + 1
     this.follow({ since: epoch, voters, before: [], began: epoch, resets })
   }
 
-  /** A voter has copied the locks. @returns whether a majority now has, so that the voters before are not needed */
+  /**
+   * Records that a voter has completed state transfer.
+   * @returns whether this completes a majority, so that the previous voters are no longer needed
+   */
   hear(hostId: HostId, since: number): boolean {
     const { newest } = this
     if (since !== newest.since || newest.before.length === 0) return false

@@ -1,6 +1,6 @@
 /**
- * Draws a scenario of locks from a seed. Each has a theme, and only some kinds of faults, because some failures need
- * many faults of one kind and few of the others.
+ * Generates a random lock scenario from a seed. Each scenario enables only some kinds of faults,
+ * because some bugs need many faults of one kind and few of the others.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -32,13 +32,13 @@ interface Theme {
   readonly kinds: readonly Kind[]
   readonly hold: readonly Millis[]
   readonly pause: readonly Millis[]
-  /** The mean time between two steps is one of these. */
+  /** Candidates for the mean time between two steps. */
   readonly pace: readonly Millis[]
 }
 
 const TTL: Millis = 2000
 const AGENTS = 7
-/** Where a lock is held and released again within this time, callers are busy. */
+/** Clients count as busy if one cycle of holding a lock and pausing is shorter than this. */
 const BUSY: Millis = 250
 
 const ANYTHING: Theme = {
@@ -47,14 +47,16 @@ const ANYTHING: Theme = {
   pause: [20, 200, 2000],
   pace: [200, 800, 3000],
 }
-/** Leases that run out, or nearly: one agent reaches some voters for some of the time. */
+/**
+ * Makes leases expire, or nearly expire: one agent intermittently loses contact with some voters.
+ */
 const LEASES: Theme = {
   kinds: ['sever', 'sever', 'sever', 'sever', 'restart', 'stall', 'writes'],
   hold: [5000, 20_000],
   pause: [20],
   pace: [300, 700],
 }
-/** The same, while the voters change. */
+/** Makes leases expire while the voters are being reconfigured. */
 const SEATS: Theme = {
   kinds: ['sever', 'sever', 'seat', 'seat', 'restart', 'cut'],
   hold: [200, 5000],
@@ -62,25 +64,34 @@ const SEATS: Theme = {
   pace: [300, 700],
 }
 
-/** One seed of so many also has writers of texts. */
+/** Seeds with this modulus and remainder also run writers of a value register. */
 const TEXTS_EVERY = 8
 const TEXTS_AT = 4
-/** In one seed of so many somebody sees most processes die. */
+/** In these seeds, most crashed agents have their locks released by the release-on-exit helper. */
 const MOURNED_EVERY = 8
 const MOURNED_AT = 5
-/** In one seed of so many the agents keep nothing, and their ring ends. */
+/** In these seeds, the agents are ephemeral and lose their ring. */
 const ENDS_EVERY = 16
 const ENDS_AT = 7
-/** In one seed of so many an agent is started again in the midst of its first ballot. */
+/** In these seeds, an agent restarts in the middle of its first ballot. */
 const CUT_SHORT_EVERY = 32
 const CUT_SHORT_AT = 27
-/** In one seed of so many the answers of a voter come so late that those who wait take a living holder for silent. */
+/**
+ * In these seeds, one voter's replies are delayed so long that waiters consider a live holder's
+ * lease expired.
+ */
 const BELATED_EVERY = 64
 const BELATED_AT = 43
-/** What befalls only agents with a disk: the others never start again as what they were. */
+/**
+ * Faults that apply only to agents with a disk. Ephemeral agents never restart with the same
+ * identity.
+ */
 const OF_DISKS: readonly LockAct['kind'][] = ['restart', 'hand over', 'disk', 'writes']
 const NO_TEXTS: TextLoad = { writers: 0, pause: 0 }
-/** One of so many of these has more writers than a text remembers, who hold no lock for long. */
+/**
+ * These seeds have more writers than a value register tracks in its change history, and no lock
+ * clients.
+ */
 const CROWD_EVERY = TEXTS_EVERY * 32
 const CROWD = CHANGES_MAX + 8
 
@@ -90,7 +101,8 @@ export function drawLocks(seed: number): LockScenario {
   const count = random.pick([2, 3, 3, 3, 4, 4, 5, AGENTS])
   const agents = Array.from({ length: count }, (_, index) => `n${index + 1}`)
   const load = drawLoad(random.fork('load'), theme)
-  // Busy callers do as much in a short run as others do in a long one, which takes as long to simulate.
+  // Busy clients get a shorter run: it has as many operations as a long one and takes as long to
+  // simulate.
   const trouble = random.between(4, 14) * (load.hold + load.pause < BUSY ? 200 : 1000)
   const rare = random.int(12)
   const texts = seed % TEXTS_EVERY === TEXTS_AT
@@ -117,7 +129,7 @@ export function drawLocks(seed: number): LockScenario {
   return theme === LEASES && count > 3 && turns.int(2) === 0 ? inTurns(turns, drawn) : drawn
 }
 
-/** The ring ends once or twice, with all that its agents have promised. */
+/** Makes the cluster lose its ring once or twice, along with all Paxos promises. */
 function ending(random: Random, drawn: LockScenario): LockScenario {
   const ends = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
     const span = random.pick([0, 1000, 3 * TTL]) * random.between(0.5, 1.5)
@@ -129,8 +141,9 @@ function ending(random: Random, drawn: LockScenario): LockScenario {
 }
 
 /**
- * An agent is started again when only one voter has heard the last message of its first ballot. The voters do not reach each
- * other until its next life has asked, so nobody else has a ballot in between, and both lives choose the same number.
+ * Restarts an agent when only one voter has received the last message of its first ballot. The
+ * voters are partitioned from each other until the restarted agent has sent its request, so no
+ * other ballot intervenes, and the agent picks the same ballot number before and after the restart.
  */
 function cutShort(random: Random, drawn: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']
@@ -157,8 +170,8 @@ function crowded(drawn: LockScenario): LockScenario {
 }
 
 /**
- * One agent keeps its lock throughout, while one voter after the other does not hear it for longer than the ttl. So each
- * voter at some time takes the holder for silent, but never a majority at once.
+ * One agent holds its lock throughout, while it is cut off from each voter in turn for longer than
+ * the TTL. Every voter sees the lease expire at some point, but never a majority at the same time.
  */
 function inTurns(random: Random, drawn: LockScenario): LockScenario {
   const holder = random.pick(drawn.agents.slice(3))
@@ -178,8 +191,9 @@ function inTurns(random: Random, drawn: LockScenario): LockScenario {
 }
 
 /**
- * As `inTurns`, but every other turn is that of one voter, whose answers reach those who wait a turn late. They believe that
- * a majority has not heard the holder, and have one voter after the other close its session.
+ * Like `inTurns`, but every second partition affects the same voter, whose replies reach the
+ * waiters one period late. The waiters conclude that the lease has expired on a majority, and make
+ * the voters revoke the holder's session one after the other.
  */
 function belated(random: Random, drawn: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']
@@ -239,7 +253,7 @@ function drawNetwork(random: Random): Pick<LockScenario, 'link' | 'isWild'> {
   }
 }
 
-/** The rates of the clocks: within the drift that locks allow, or far beyond it. */
+/** Generates clock rates, either within the drift that locks tolerate or far beyond it. */
 function drawClocks(random: Random, count: number, isBeyond: boolean): number[] {
   const off = isBeyond ? 0.3 : random.pick([0, 0, 0.0099])
   if (off === 0) return []
@@ -271,7 +285,10 @@ function drawSteps(
   return [...steps, { at, act: extra }].sort((a, b) => a.at - b.at)
 }
 
-/** One voter restarts with an old copy of its disk. The others will probably notice, but not surely in time. */
+/**
+ * Restarts one agent with a stale disk. The voters will probably detect that, but not necessarily
+ * in time.
+ */
 function old(random: Random, agents: readonly string[]): LockAct {
   return { kind: 'restart', nodes: [random.pick(agents)], disk: 'old' }
 }

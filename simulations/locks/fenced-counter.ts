@@ -1,17 +1,21 @@
-/** A counter that a lock protects, and that refuses requests with an older fencing token. */
+/** A lock-protected counter that rejects requests with an outdated fencing token. */
 
 export class FencedCounter {
   private value = 0
   private highest = 0
 
-  /** @returns undefined where a later token has been used */
+  /** @returns the value, or undefined if a higher token has already been used */
   read(token: number): number | undefined {
     if (token < this.highest) return undefined
     this.highest = token
     return this.value
   }
 
-  /** Adds one to the `value` that was read. @returns lost where the counter has changed since, refused by an old token */
+  /**
+   * Increments the counter, given the `value` read earlier.
+   * @returns 'refused' if the token is outdated, or 'lost' if the counter has changed since the
+   *   read (a lost update)
+   */
   write(token: number, value: number): 'written' | 'refused' | 'lost' {
     if (token < this.highest) return 'refused'
     this.highest = token

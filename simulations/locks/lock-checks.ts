@@ -1,6 +1,6 @@
 /**
- * Checks the locks from what callers are told: no lock has two holders at once, tokens grow, and a counter that checks
- * tokens loses no write.
+ * Checks lock safety from the events that clients receive: no lock has two holders at once, fencing
+ * tokens increase, and a counter that checks tokens loses no update.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { DRIFT, ENDING } from '../../src/cluster/locks/times.js'
@@ -9,45 +9,60 @@ import { Excuses } from '../checks/excuses.js'
 import { FencedCounter } from './fenced-counter.js'
 import { NOTHING_YET, type LockCount, type LockCounts } from './lock-counts.js'
 
-/** A lock that a caller has been granted, and not yet lost or released. */
+/** A lock that a client has been granted and has not yet lost or released. */
 export interface Holding {
   readonly host: string
   readonly claim: number
   readonly name: string
   readonly token: number
-  /** It works on while its agent stands still. */
+  /** Whether the holder is an external command, which keeps running while its agent is paused. */
   readonly isCommand: boolean
 }
 
-/** What is known of one lock. */
+/** The observed history of one lock. */
 interface Grants {
   /** The highest token so far. */
   token: number
-  /** Its present holders: at most one, if all is well. */
+  /** The current holders. A correct run has at most one that is running. */
   readonly holders: Set<Holding>
   readonly counter: FencedCounter
-  /** The host whose lease ran out last, and when. */
+  /** The host whose lease expired most recently, and when. */
   expired: { readonly host: string; readonly at: Millis } | undefined
 }
 
-/** The shortest time from the loss of a lock to its next grant, if the clock of the holder is fast by 2 % (PROMISED_DRIFT). */
+/**
+ * Minimum time from the loss of a lock to its next grant, allowing for a holder's clock that runs 2
+ * % fast (`PROMISED_DRIFT`).
+ */
 const MARGIN: Millis = ENDING * (1 - DRIFT)
-/** Violations kept. The first one matters most, because later ones may be its consequences. */
+/**
+ * Maximum number of violations recorded. The first matters most, because later ones may be its
+ * consequences.
+ */
 const KEPT = 20
 
 export class LockChecks {
-  /** At most KEPT. */
+  /** Bounded by `KEPT`. */
   readonly violations: Violation[] = []
   readonly counts: LockCounts = { ...NOTHING_YET }
   readonly excuses = new Excuses()
-  /** By name; bounded by the names of the scenario. */
+  /** Keyed by lock name; bounded by the names of the scenario. */
   private readonly grants = new Map<string, Grants>()
-  /** Names of locks with two holders, of which one may stand still; bounded by the names of the scenario. */
+  /**
+   * Names of locks with several holders, which is legal while all but one are paused; bounded by
+   * the names of the scenario.
+   */
   private readonly doubtful = new Set<string>()
   private readonly now: () => Millis
-  /** Whether clocks and disks are good enough that there must never be two holders. */
+  /**
+   * Whether the scenario's clocks and disks meet the assumptions under which mutual exclusion is
+   * guaranteed.
+   */
   private readonly isPromised: boolean
-  /** Whether a process runs and has looked at its timers. One that stands still does nothing with its lock. */
+  /**
+   * Whether a process is running and has handled its due timers. A paused process cannot use its
+   * lock.
+   */
   private readonly isAwake: (host: string) => boolean
 
   constructor(now: () => Millis, isPromised: boolean, isAwake: (host: string) => boolean) {
@@ -81,17 +96,22 @@ export class LockChecks {
     }
   }
 
-  /** The lease ran out: nobody else may get the lock at once. */
+  /**
+   * Records that the holder's lease expired. No other host may be granted the lock for `MARGIN`.
+   */
   expired({ name, host }: Holding): void {
     this.grantsOf(name).expired = { host, at: this.now() }
   }
 
-  /** The work under the lock has ended. */
+  /** Records that the work protected by the lock has ended. */
   ended(holding: Holding): void {
     this.grantsOf(holding.name).holders.delete(holding)
   }
 
-  /** Looks for locks with two holders. Called after every step, because a holder that stood still may go on. */
+  /**
+   * Checks for locks with two running holders. Called after every step, because a paused holder may
+   * resume.
+   */
   look(): void {
     for (const name of this.doubtful) {
       const { holders } = this.grantsOf(name)
@@ -120,7 +140,7 @@ export class LockChecks {
     if (this.violations.length < KEPT) this.violations.push({ at: this.now(), check, host, what })
   }
 
-  /** Reports what must not happen while clocks and disks are good enough. */
+  /** Reports a violation, unless the scenario's clocks or disks void the safety guarantee. */
   private unlessExcused(check: string, host: string, what: string): void {
     if (this.isPromised) this.broken(check, host, what)
     else this.excuses.allow('clocks or disks are worse than the promise of locks allows')

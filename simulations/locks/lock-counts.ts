@@ -1,4 +1,7 @@
-/** What is counted in a run of locks. Where a count stays 0 in a whole swarm, the swarm has not tested that case. */
+/**
+ * Coverage counters of a lock simulation. If a counter stays 0 across a whole swarm, the swarm has
+ * not tested that case.
+ */
 export const NOTHING_YET = {
   grants: 0,
   'locks given back': 0,

@@ -1,6 +1,7 @@
 /**
- * Runs a scenario of locks in two phases. In the first faults happen, and no lock may ever have two holders. In the
- * second there are none, and every agent must get every lock in turn, though one voter and another agent are down.
+ * Runs a lock scenario in two phases. The first injects faults and checks safety: no lock may ever
+ * have two holders. The second injects no new faults and checks liveness: every agent must acquire
+ * every lock in turn, even with one voter and one other agent down.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -26,29 +27,40 @@ export interface LockOutcome {
   readonly excused: Readonly<Record<string, number>>
   readonly traceHash: string
   readonly nodeHours: number
-  /** How long it took in the second phase until every agent had every lock once; null where they did not. */
+  /**
+   * Time in the second phase until every agent had acquired every lock once, or null if that did
+   * not happen.
+   */
   readonly servedAfter: Millis | null
 }
 
-/** The time in which an agent hands over its locks before it ends. */
+/** Time that a draining agent has to release its locks before it exits. */
 const FAREWELL: Millis = 50
-/** After all locks were lost, new voters wait for the longest possible lease before they grant any. */
+/**
+ * After a reset of the lock state, new voters wait out the longest possible lease before they grant
+ * a lock.
+ */
 const REST: Millis = 60_000
-/** The most leases that have to run out one after the other until all agents are served. */
+/** Upper bound on the leases that must expire in sequence before all agents are served. */
 const LEASES = 20
 const STEP: Millis = 100
-/** The number of the question for a list of locks: no other question has it. */
+/** Query ID for listing locks, chosen so that no other query uses it. */
 const LISTED = 2 ** 40
-/** After so long the voters count as silent. */
+/** Time after which a list query has either been answered or timed out. */
 const LIST_PATIENCE: Millis = 1100
-/** A lock for which agents stand in line that die there, and how long its first holder has it. */
+/**
+ * The lock used to test a wait queue with crashed waiters, and how long its first holder keeps it.
+ */
 const LINE = 'line'
 const LINE_HELD: Millis = 4000
-/** After that the living must have had it within this time, and a little more for each. */
+/**
+ * After the release, all surviving waiters must get the lock within this time, plus an allowance
+ * per agent.
+ */
 const LINE_SERVED: Millis = 1000
 const LINE_EACH: Millis = 50
 
-/** Runs a scenario of locks to its end. */
+/** Runs a lock scenario to completion. */
 export function runLocks(
   scenario: LockScenario,
   seed: number,
@@ -67,12 +79,12 @@ class LockRun {
   private readonly texts: TextChecks
   private readonly writers: TextWriters
   private readonly random: Random
-  /** Agents that an operator has given up; bounded by the agents. */
+  /** Agents that an operator has removed permanently; bounded by the agents. */
   private readonly gone = new Set<VirtualLockHost>()
   private nodeMillis = 0
-  /** Whether the voters did not answer the question for a list. */
+  /** Whether the voters failed to respond to the list query. */
   private isUnlisted = false
-  /** Until when new voters wait before they answer, after all locks were lost. */
+  /** End of the grace period that new voters observe after a reset of the lock state. */
   private restsUntil: Millis = 0
 
   constructor(scenario: LockScenario, seed: number) {
@@ -165,8 +177,8 @@ class LockRun {
   }
 
   /**
-   * Somebody on its host saw a process die, and tells the voters once its commands have ended. Some hear it late, when the
-   * agent may run again, and some never.
+   * Simulates the release-on-exit helper, which notifies the voters once a crashed agent's commands
+   * have stopped. Some messages are lost, and some arrive after the agent has restarted.
    */
   private mourn({ node, address }: VirtualLockHost): void {
     const { world, scenario, checks } = this
@@ -178,7 +190,7 @@ class LockRun {
         world.after(PARTING + random.pick([0, 50, 5000]), () => world.inject(to, address, bytes))
   }
 
-  /** Restarts agents whose disks hung, because writes during that time are never answered. */
+  /** Restarts agents whose disks hung, because writes issued during the hang never complete. */
   private replug(names: readonly string[], span: Millis): void {
     for (const name of names)
       this.world.after(span, () => {
@@ -208,7 +220,10 @@ class LockRun {
     })
   }
 
-  /** Ends so many voters that no majority is left, and makes others the voters, who begin without locks. */
+  /**
+   * Permanently removes enough voters to lose the majority, then installs new voters with empty
+   * lock state.
+   */
   private giveUp(names: readonly string[]): void {
     const { world } = this
     const { voters } = world.committees.newest
@@ -225,7 +240,8 @@ class LockRun {
   private endRing(spared: VirtualLockHost, span: Millis): void {
     const { world, checks, texts, scenario } = this
     const { voters, before } = world.committees.newest
-    // Alone it would be a majority, and its ring would go on.
+    // A survivor that is the only voter would be a majority and keep its ring alive, so it must
+    // crash too.
     const isEnough = [voters, before].some((those) => those.join() === spared.hostId)
     const ended = world.hosts.filter(
       (host) => !this.gone.has(host) && (isEnough || host !== spared),
@@ -242,7 +258,7 @@ class LockRun {
     world.after(span, () => this.followRing())
   }
 
-  /** Agents of a ring that has ended go on in the newest one. */
+  /** Moves the agents that are still in a lost ring to the newest ring. */
   private followRing(): void {
     const { world } = this
     for (const host of world.hosts.filter((each) => world.isBehind(each) && !this.gone.has(each))) {
@@ -264,7 +280,7 @@ class LockRun {
     world.announce()
   }
 
-  /** The host ids of those that can vote. */
+  /** Returns the host IDs of the named agents that are able to vote. */
   private able(names: readonly string[]): HostId[] {
     return names.flatMap((name) => {
       const host = this.world.host(name)
@@ -272,12 +288,15 @@ class LockRun {
     })
   }
 
-  /** The second phase. @returns how long it took until every agent had every lock */
+  /**
+   * Runs the second phase.
+   * @returns the time until every agent had acquired every lock, or null if that did not happen
+   */
   private calm(): Millis | null {
     const { world, checks, callers, writers, scenario } = this
     callers.stop()
     writers.stop()
-    // Agents that are handing over have ended after this.
+    // Let draining agents exit.
     world.run(FAREWELL + 1)
     this.followRing()
     world.network.links.link = CALM
@@ -297,7 +316,8 @@ class LockRun {
     this.standInLine(limit)
     if (checks.violations.length > 0) return null
     this.strike()
-    // A text is asked for in vain while voters that have just started do not answer.
+    // Value register requests may legitimately fail while restarted voters are in their startup
+    // grace period.
     const isQuiet = world.live.some(({ node }) => node?.locks.isQuiet(world.now) === true)
     const names = Array.from({ length: scenario.load.names }, (_, number) => `lock ${number + 1}`)
     for (const host of world.live) {
@@ -307,7 +327,7 @@ class LockRun {
     const waiting = (): readonly string[] => [...callers.waiting, ...writers.waiting]
     const isServed = (): boolean => waiting().length === 0 || checks.violations.length > 0
     const served = world.until(isServed, limit, STEP)
-    // Where a voter notices only now that its disk is an old copy, no majority may be left.
+    // The majority may be lost if a voter has only now detected that its disk is stale.
     const isLost = this.isLost(world.committees.newest.voters)
     if (writers.refusals > 0 && !isLost && !isQuiet && from >= this.restsUntil)
       checks.broken(
@@ -324,7 +344,10 @@ class LockRun {
     return null
   }
 
-  /** Somebody asks for the locks behind a name and with a prefix of any length. Whoever gets locks gets an answer. */
+  /**
+   * Lists locks with a cursor and a prefix of random length. If locks can be acquired, the query
+   * must get a response.
+   */
   private listLocks(): void {
     const { world, checks } = this
     const random = this.random.fork('list')
@@ -336,15 +359,16 @@ class LockRun {
   }
 
   /**
-   * While one agent has a lock, the others begin to wait for it, and some of these die. Nobody removes them, and still the
-   * living have the lock soon after it was given back.
+   * Queues the other agents behind one holder and crashes some of the waiters. The dead waiters are
+   * not removed from the cluster, yet the survivors must get the lock soon after its release.
    */
   private standInLine(limit: Millis): void {
     const { world, callers, checks, scenario } = this
     const random = this.random.fork('line')
     const [holder, ...others] = random.sample(world.live, world.live.length)
     if (holder === undefined || others.length < 2) return
-    // A session whose renewals were lost in the first phase may run out only now: its agent would then take the lock anew.
+    // A session whose renewals were lost in the first phase may expire only now, which would make
+    // its agent reacquire the lock.
     world.run(scenario.ttl)
     const isServed = (): boolean =>
       callers.wanting(LINE).length === 0 || checks.violations.length > 0
@@ -364,7 +388,7 @@ class LockRun {
     }
     const soon = LINE_SERVED + world.live.length * LINE_EACH
     if (world.until(isServed, over + soon - world.now, STEP) !== undefined) return
-    // A voter may notice only while it is asked that its disk is an old copy.
+    // A voter may detect its stale disk only when it receives these requests.
     if (this.isLost(world.committees.newest.voters)) return
     checks.broken(
       'progress',
@@ -373,7 +397,10 @@ class LockRun {
     )
   }
 
-  /** Whether all voters vote, and have copied the locks. Where no majority is left, makes others the voters. */
+  /**
+   * Resets the lock state with new voters if the majority is lost.
+   * @returns whether state transfer is complete and all live voters are voting
+   */
   private isSettled(): boolean {
     const { voters, before } = this.world.committees.newest
     if (this.isLost(voters) || this.isLost(before)) {
@@ -389,12 +416,12 @@ class LockRun {
     return hostIds.length > 0 && this.counted(hostIds).length < majority(hostIds.length)
   }
 
-  /** The hosts of these that run and may vote. */
+  /** Returns those of the given hosts that are running and may vote. */
   private counted(hostIds: readonly HostId[]): VirtualLockHost[] {
     return this.world.live.filter((host) => hostIds.includes(host.hostId) && !isMuted(host))
   }
 
-  /** Ends one voter, if the others still are a majority, and sometimes another agent. */
+  /** Crashes one voter if the others still form a majority, and sometimes a non-voter too. */
   private strike(): void {
     const { world, random } = this
     const { voters } = world.committees.newest

@@ -1,26 +1,26 @@
-/** A scenario of locks as a value: the agents, the load, the first voters and the faults. */
+/** A lock scenario as plain data: the agents, the load, the initial voters and the faults. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Disturbance } from '../disturbance.js'
 import type { Link } from '../links.js'
 
 export interface LockLoad {
-  /** Callers on each agent. */
+  /** Number of clients per agent. */
   readonly callers: number
-  /** How many locks they share. */
+  /** Number of lock names that the clients share. */
   readonly names: number
-  /** Share of requests for a lock with a new name, 0..1. */
+  /** Fraction of requests that use a unique lock name, 0..1. */
   readonly once: number
   /** The longest time for which a lock is held. */
   readonly hold: Millis
-  /** The longest time between two requests of a caller. */
+  /** The longest time between two requests of a client. */
   readonly pause: Millis
-  /** Share of requests that are given up after a while, 0..1. */
+  /** Fraction of requests that are cancelled after a timeout, 0..1. */
   readonly hasty: number
 }
 
-/** The load of reads and writes of one text. */
+/** The read and write load on one value register. */
 export interface TextLoad {
-  /** Writers on each agent. */
+  /** Number of writers per agent. */
   readonly writers: number
   /** The longest time between two requests of a writer. */
   readonly pause: Millis
@@ -28,15 +28,20 @@ export interface TextLoad {
 
 export type LockAct =
   | Disturbance
-  /** These agents release their locks, end, and start again after `span`. */
+  /** These agents release their locks, exit, and restart after `span`. */
   | { readonly kind: 'hand over'; readonly nodes: readonly string[]; readonly span: Millis }
-  /** These agents were declared dead, and go on with a new generation. */
+  /** These agents were declared dead and continue with a new generation. */
   | { readonly kind: 'reborn'; readonly nodes: readonly string[] }
-  /** These become the voters; ignored while the last change is under way. */
+  /** These agents become the voters. Ignored while a reconfiguration is in progress. */
   | { readonly kind: 'seat'; readonly nodes: readonly string[] }
-  /** A majority of the voters is lost for good, and an operator makes these the voters. */
+  /**
+   * A majority of the voters is permanently lost, and an operator makes these agents the voters.
+   */
   | { readonly kind: 'give up'; readonly nodes: readonly string[] }
-  /** All agents keep nothing, and all but this one are killed at once. Those that start found another ring, and it follows after `span`. */
+  /**
+   * All agents are ephemeral, and all except `but` are killed at once. They restart and bootstrap a
+   * new ring, which the survivor joins after `span`.
+   */
   | { readonly kind: 'end ring'; readonly but: string; readonly span: Millis }
 
 export interface LockStep {
@@ -47,38 +52,48 @@ export interface LockStep {
 export interface LockScenario {
   readonly name: string
   readonly agents: readonly string[]
-  /** So many of the first agents are the first voters. */
+  /** Number of initial voters, taken from the start of `agents`. */
   readonly voters: number
   readonly load: LockLoad
   readonly texts: TextLoad
   readonly ttl: Millis
   readonly link: Partial<Link>
-  /** Whether streams are sent as datagrams, which may be lost, arrive twice and in any order. */
+  /** Whether stream messages are sent as datagrams, which may be lost, duplicated or reordered. */
   readonly isWild: boolean
-  /** The longest time that a write to disk takes, beyond a millisecond. */
+  /** Maximum latency of a disk write, on top of a fixed millisecond. */
   readonly writes: Millis
-  /** The longest time until an agent learns of new voters. */
+  /** Maximum delay until an agent learns of a new voter configuration. */
   readonly news: Millis
-  /** Share of dead processes whose end somebody on their host tells the voters, 0..1. */
+  /** Fraction of crashes after which the release-on-exit helper notifies the voters, 0..1. */
   readonly mourned: number
-  /** How many seconds the clock of each agent shows in a second; 1 for agents without a number. */
+  /** Clock rate of each agent relative to real time. Agents without an entry have rate 1. */
   readonly clocks: readonly number[]
-  /** In order of time. */
+  /** The faults, sorted by time. */
   readonly steps: readonly LockStep[]
+  /** Duration of the phase in which faults are injected. */
   readonly trouble: Millis
 }
 
-/** The most by which the rates of two clocks may differ. Beyond it a lock may have two holders, and tokens protect. */
+/**
+ * Maximum relative difference between two clock rates. Beyond it a lock may have two holders, and
+ * only fencing tokens protect the data.
+ */
 export const PROMISED_DRIFT = 0.02
 
-/** Whether clocks and disks are good enough that no lock may ever have two holders. */
+/**
+ * Whether the scenario's clocks and disks meet the assumptions under which mutual exclusion is
+ * guaranteed.
+ */
 export function isPromised(scenario: LockScenario): boolean {
   const rates = [1, ...scenario.clocks]
   const differ = Math.max(...rates) / Math.min(...rates) - 1
   return differ <= PROMISED_DRIFT && keepsDisks(scenario)
 }
 
-/** Whether no agent starts with an old copy of its disk. Then texts must be linearizable, whatever the clocks show. */
+/**
+ * Whether no agent restarts with a stale disk. If so, value registers must be linearizable
+ * regardless of clock drift.
+ */
 export function keepsDisks({ steps }: LockScenario): boolean {
   return !steps.some(({ act }) => act.kind === 'restart' && act.disk === 'old')
 }

@@ -1,4 +1,4 @@
-/** Draws and runs the lock scenario of a seed, and shrinks one that fails. */
+/** Generates and runs the lock scenario of a seed, and shrinks failing scenarios. */
 import { shrinkSteps, type Fails } from '../swarm/shrink.js'
 import { shrunk, thrownTrial, type Shrunk, type SeedTrial } from '../swarm/trial.js'
 import type { Transcript } from '../transcript.js'
@@ -6,7 +6,7 @@ import { drawLocks } from './draw-locks.js'
 import { runLocks } from './lock-run.js'
 import type { LockScenario } from './lock-scenario.js'
 
-/** The most runs to shrink one scenario. */
+/** Maximum number of runs spent on shrinking one scenario. */
 const SHRINKING_RUNS = 400
 
 /** Runs the scenario of a seed. */
@@ -22,7 +22,7 @@ export function shrinkLockSeed(seed: number): Promise<Shrunk<LockScenario>> {
   )
 }
 
-/** Runs a scenario. An error that is thrown counts as a violation. */
+/** Runs a scenario. A thrown error counts as a violation. */
 export function tryLocks(scenario: LockScenario, seed: number, transcript?: Transcript): SeedTrial {
   const nodes = scenario.agents.length
   try {
@@ -35,7 +35,7 @@ export function tryLocks(scenario: LockScenario, seed: number, transcript?: Tran
   }
 }
 
-/** Makes the load, the network and the clocks simpler, as far as the scenario still fails. */
+/** Simplifies the load, the network and the clocks as long as the scenario still fails. */
 async function plainer(scenario: LockScenario, fails: Fails<LockScenario>): Promise<LockScenario> {
   const { load, link } = scenario
   const simpler: readonly Partial<LockScenario>[] = [

@@ -1,4 +1,4 @@
-/** A simulated cluster of agents that have only locks. */
+/** A simulated cluster whose agents run only the lock subsystem. */
 import { assert, known } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -20,44 +20,53 @@ export type VirtualLockHost = VirtualHost<LockAgent>
 export interface LockWorldOptions {
   readonly seed: number
   readonly agents: readonly string[]
-  /** So many of the first agents are the first voters. */
+  /** Number of initial voters, taken from the start of `agents`. */
   readonly voters: number
   readonly ttl: Millis
-  /** Of agents that have another one, by name. */
+  /** Overrides of `ttl`, by agent name. */
   readonly ttls?: Readonly<Record<string, Millis>>
-  /** The longest that agents are taken to have. */
+  /** The longest TTL that agents are assumed to use. */
   readonly usualTtl?: Millis
   readonly link: Partial<Link>
   readonly isWild: boolean
-  /** The longest time until an agent learns of new voters. */
+  /** Maximum delay until an agent learns of a new voter configuration. */
   readonly news: Millis
 }
 
-/** The time until an agent learns of new voters when a message has shown that there are some. */
+/** Delay until an agent fetches a newer voter configuration after a message has revealed it. */
 const CATCHING_UP: Millis = 20
 /** How often an agent that is cut off tries to fetch a newer ring record. */
 const RECORD_RETRY_MS: Millis = 100
-/** Time between two looks whether a process that stands still has gone on. */
+/** Interval between checks of whether a paused process has resumed. */
 const AGAIN: Millis = 1
-/** A timer that is looked at within this time is not late. */
+/** A timer handled within this time of its deadline is not considered late. */
 const ON_TIME = microsOf(1)
-/** The generations reserved for each start of a host, which are more than it uses. */
+/** Generation numbers reserved for each start of a host; more than any run uses. */
 const GENERATIONS = 1000
-/** The wall time at the beginning of the world, in epoch milliseconds. */
+/** Wall time at the start of the simulation, in epoch milliseconds. */
 const EPOCH = 1_700_000_000_000
 
 export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
-  /** Of the newest ring. */
+  /** The voter configurations of the newest ring. */
   committees: Committees
-  /** How many rings there were before it. */
+  /** Number of rings that were lost before the newest one. */
   private ended = 0
-  /** The agents that are still in one of them; bounded by the agents. */
+  /**
+   * The agents that are still in a lost ring, with that ring's configurations; bounded by the
+   * agents.
+   */
   private readonly former = new Map<VirtualLockHost, Committees>()
-  /** The first life of a host under its present host id; bounded by the agents. */
+  /**
+   * The start count (`life`) at which a host first ran under its current host ID; bounded by the
+   * agents.
+   */
   private readonly born = new Map<HostId, number>()
   private readonly settings: LockWorldOptions
   private readonly chance: Random
-  /** The newest record that each agent knows, as an index into `committees.seats`; bounded by the agents. */
+  /**
+   * The newest ring record that each agent has, as an index into the configuration history; bounded
+   * by the agents.
+   */
   private readonly acted = new Map<VirtualLockHost, number>()
   /** Bounded by the agents. */
   private readonly addresses = new Map<HostId, Address>()
@@ -74,9 +83,10 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   /**
-   * These agents, which keep nothing, found another ring, since they have forgotten theirs. The others stay in that one.
+   * Makes these ephemeral agents, which have lost their state, bootstrap a new ring. The other
+   * agents stay in the old ring.
    *
-   * @param voters at most so many of them are the first voters
+   * @param voters maximum number of initial voters
    */
   foundAnew(hosts: readonly VirtualLockHost[], voters: number): void {
     const { committees } = this
@@ -91,12 +101,15 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     return EPOCH + this.now
   }
 
-  /** Whether an agent is in a ring that has ended. */
+  /** Whether an agent still belongs to a ring that has been replaced. */
   isBehind(host: VirtualLockHost): boolean {
     return this.former.has(host)
   }
 
-  /** Gives an agent that has ended a new host id, and a place in the newest ring. */
+  /**
+   * Gives a stopped agent an empty disk and a new host ID, and makes it a member of the newest
+   * ring.
+   */
   renew(host: VirtualLockHost): void {
     this.loseDisk(host)
     this.born.set(host.hostId, host.life + 1)
@@ -109,13 +122,16 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     return names.map((name) => this.host(name).hostId)
   }
 
-  /** Starts an agent with the last record that it knew. It learns of newer ones after a while. */
+  /**
+   * Starts an agent with the last ring record that it had. Newer records arrive after a random
+   * delay.
+   */
   start(host: VirtualLockHost): void {
     this.begin(host, [{ kind: 'seat', seats: this.seatsOf(host) }])
     this.hearNews(host)
   }
 
-  /** Lets every agent learn of the newest voters after a while. */
+  /** Delivers the newest ring record to every agent after a random delay. */
   announce(): void {
     for (const host of this.hosts) this.hearNews(host)
   }
@@ -125,7 +141,9 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     for (const host of this.live) this.learn(host, true)
   }
 
-  /** Delivers one ring record, by its index in `committees.seats`, whatever the network does. */
+  /**
+   * Delivers one ring record, by its index in the configuration history, regardless of the network.
+   */
   deliverRecord(host: VirtualLockHost, index: number): void {
     this.acted.set(host, index)
     this.tell(host, { kind: 'seat', seats: this.seatsOf(host) })
@@ -136,12 +154,15 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     this.acted.set(host, Math.min(index, this.recordIndex(host)))
   }
 
-  /** The index in `committees.seats` of the newest ring record that an agent has. */
+  /** Returns the index in the configuration history of the newest ring record that an agent has. */
   recordIndex(host: VirtualLockHost): number {
     return this.acted.get(host) ?? 0
   }
 
-  /** Does something on a host after `span`, or later if it stands still then, unless its process has ended. */
+  /**
+   * Runs `act` after `span`, or when the host resumes if it is paused then. Does nothing if the
+   * process has exited.
+   */
   whenAwake(host: VirtualLockHost, life: number, span: Millis, act: () => void): void {
     this.after(span, () => {
       if (host.node === undefined || host.life !== life) return
@@ -150,19 +171,22 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     })
   }
 
-  /** Whether a process runs and has looked at its timers. */
+  /** Whether a process is running and has handled its due timers. */
   isAwake({ node, heldUntil, keeps, dueAt }: VirtualLockHost): boolean {
     const now = microsOf(this.now)
     return node !== undefined && heldUntil <= now && !keeps && dueAt > now
   }
 
-  /** Whether a process acts on a timer later than it wanted, or has just gone on after it stood still. */
+  /** Whether a process is handling a timer late, or has just resumed from a pause. */
   isLate({ heldUntil, dueAt }: VirtualLockHost): boolean {
     const now = microsOf(this.now)
     return now - dueAt > ON_TIME || (heldUntil > 0 && now - heldUntil < microsOf(AGAIN))
   }
 
-  /** Whether an agent gives its clients a sign of life: they trust in their locks for a while after it. */
+  /**
+   * Whether an agent may send its clients a heartbeat, which lets them rely on their locks for
+   * another `SILENCE`.
+   */
   mayBeat(host: VirtualLockHost): boolean {
     const { node, clock } = host
     const now = clock.at(microsOf(this.now))
@@ -171,7 +195,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
 
   private seatsOf(host: VirtualLockHost): LockVoters {
     const { seats } = this.former.get(host) ?? this.committees
-    return known(seats[this.recordIndex(host)], 'a committee')
+    return known(seats[this.recordIndex(host)], 'a voter configuration exists')
   }
 
   private hearNews(host: VirtualLockHost): void {
@@ -213,7 +237,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
 
   private birth(host: VirtualLockHost, now: Millis, random: Random): LockAgent {
     const restored = host.disk.size === 0 ? NO_LOCKS : restoreLocks(host.disk)
-    assert(typeof restored !== 'string', 'a disk that can be read')
+    assert(typeof restored !== 'string', 'the stored lock state is readable')
     return new LockAgent(
       {
         self: host.hostId,

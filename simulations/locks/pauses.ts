@@ -1,4 +1,4 @@
-/** The pauses between the requests of simulated clients. */
+/** Schedules the requests of simulated clients after random pauses. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { VirtualLockHost, LockWorld } from './lock-world.js'
@@ -15,17 +15,17 @@ export class Pauses {
     this.longest = longest
   }
 
-  /** Lets no further request begin. */
+  /** Prevents any further request from starting. */
   end(): void {
     this.isOver = true
   }
 
-  /** Lets each of the clients on an agent that has started make its first request after a pause. */
+  /** Schedules the first request of each client of an agent that has just started. */
   begin(host: VirtualLockHost, users: number, request: () => void): void {
     for (let i = 0; i < users; i++) this.before(host, host.life, request)
   }
 
-  /** Makes a request after a pause, unless the process has ended by then. */
+  /** Runs a request after a random pause, unless the process has exited by then. */
   before(host: VirtualLockHost, life: number, request: () => void): void {
     if (this.isOver) return
     this.world.whenAwake(host, life, this.random.between(0, this.longest), () => {

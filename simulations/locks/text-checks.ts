@@ -1,43 +1,47 @@
 /**
- * Checks that a text is linearizable: each version follows the one that its writer had seen, no two follow the same one,
- * and nobody reads an older version than there was when it asked.
+ * Checks that a value register is linearizable: each version succeeds the version that its writer
+ * had read, no version has two successors, and no read returns a version older than the newest one
+ * observed before the read began.
  */
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { LockChecks } from './lock-checks.js'
 
 type Told = Extract<LockEvent, { readonly kind: 'lock.text' }>
 
-/** A read or a write of the text. */
+/** A read or a write of the value register. */
 export interface TextTask {
   readonly host: string
   readonly query: number
   /** The token of the version that a write replaces; null for a read. */
   readonly after: number | null
-  /** The newest token that anybody was told before this began. */
+  /** The highest token that any client had received when this operation began. */
   readonly floor: number
-  /** How often the texts had been lost before this began. */
+  /** Number of lock state resets before this operation began. */
   readonly age: number
 }
 
-/** After each loss of all texts the tokens begin at the next multiple of this. */
+/** After each reset of the lock state, tokens restart at the next multiple of this. */
 const AGE = 2 ** 40
 
-/** The text that a write stores: the token that it replaces, and its own number. */
+/** Returns the value that a write stores: the token that it replaces, and its query ID. */
 export function textOf({ after, query }: TextTask): string {
   return `${after ?? 0} ${query}`
 }
 
 export class TextChecks {
   private readonly checks: LockChecks
-  /** Whether no agent starts with an old copy of its disk: only then is the text checked. */
+  /** Whether no agent restarts with a stale disk. The register is checked only in that case. */
   private readonly isPromised: boolean
   private age = 0
   private floor = 0
-  /** The write that followed a version, by age and token; bounded by the writes of a run. */
+  /**
+   * The write that succeeded each version, keyed by reset count and token; bounded by the writes of
+   * a run.
+   */
   private readonly followed = new Map<string, number>()
-  /** The write that made a version, by token; bounded by the writes of a run. */
+  /** The write that created each version, keyed by token; bounded by the writes of a run. */
   private readonly made = new Map<number, number>()
-  /** Writes that were refused because another came first; bounded by the writes of a run. */
+  /** Writes that were rejected because another write came first; bounded by the writes of a run. */
   private readonly refused = new Set<number>()
 
   constructor(checks: LockChecks, isPromised: boolean) {
@@ -49,17 +53,17 @@ export class TextChecks {
     return { host, query, after, floor: this.floor, age: this.age }
   }
 
-  /** All texts were lost with a majority of the voters. */
+  /** Records that all value registers were lost along with a majority of the voters. */
   beginAnew(): void {
     this.age++
     this.floor = 0
   }
 
-  /** Checks the answer to a read or a write. */
+  /** Checks the response to a read or a write. */
   told(task: TextTask, { token, text, made }: Told): void {
     const { host, query, after, floor, age } = task
     this.checks.count(after === null ? 'texts read' : made ? 'texts changed' : 'changes outrun')
-    // Nothing is promised to requests from before the texts were lost.
+    // There is no guarantee for operations that began before a reset.
     if (!this.isPromised || age !== this.age) return
     if (token < floor) this.broken(host, `text ${token} is older than ${floor}`)
     this.floor = Math.max(this.floor, token)

@@ -1,6 +1,7 @@
 /**
- * Simulated clients that read and write one text, some on each agent. Each text names the version that it replaces, so
- * that `TextChecks` sees whether a write was lost, made twice or undone.
+ * Simulated clients that read and write one value register, several per agent. Each written value
+ * names the version that it replaces, so that `TextChecks` can detect a write that was lost,
+ * applied twice or undone.
  */
 import type { Random } from '../../src/base/random.js'
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
@@ -13,10 +14,10 @@ import { textOf, type TextChecks, type TextTask } from './text-checks.js'
 interface Writer {
   readonly host: VirtualLockHost
   readonly life: number
-  /** The token of the last version that it has seen. */
+  /** The token of the last version that this writer has seen. */
   token: number
   task: TextTask | undefined
-  /** Whether it makes the one write at the end of a run, and repeats it until it succeeds. */
+  /** Whether this writer makes the final write of a run, which it retries until it succeeds. */
   isLast: boolean
 }
 
@@ -27,12 +28,12 @@ export class TextWriters {
   private readonly checks: TextChecks
   private readonly random: Random
   private readonly load: TextLoad
-  /** By query; bounded by the writers of the load. */
+  /** Writers with a request in flight, keyed by query ID; bounded by the writers of the load. */
   private readonly asking = new Map<number, Writer>()
   private queries = 0
-  /** Writers of the end of the run that have not changed the text yet; at most one on each agent. */
+  /** Writers whose final write has not succeeded yet; at most one per agent. */
   private readonly last = new Set<Writer>()
-  /** How many requests of the end of the run were answered with "too few voters". */
+  /** Number of final requests that failed because too few voters responded. */
   refusals = 0
   private readonly pauses: Pauses
 
@@ -44,17 +45,17 @@ export class TextWriters {
     this.pauses = new Pauses(world, random, load.pause)
   }
 
-  /** Starts the writers on an agent that has started. */
+  /** Starts the writers of an agent that has just started. */
   begin(host: VirtualLockHost): void {
     this.pauses.begin(host, this.load.writers, () => this.ask(this.writerOn(host)))
   }
 
-  /** Makes no further requests. */
+  /** Stops making requests. */
   stop(): void {
     this.pauses.end()
   }
 
-  /** Changes the text once from this agent, after a pause, at the end of a run. */
+  /** Schedules one write from this agent, at the end of a run. */
   askOnce(host: VirtualLockHost): void {
     if (this.load.writers === 0) return
     const writer = { ...this.writerOn(host), isLast: true }
@@ -63,7 +64,7 @@ export class TextWriters {
     this.world.whenAwake(host, host.life, pause, () => this.ask(writer))
   }
 
-  /** The writers of the end of the run that still wait, in words. */
+  /** Descriptions of the final writers that have not finished, for failure messages. */
   get waiting(): readonly string[] {
     const last = [...this.last].filter(({ host }) => isAlive(host))
     return last.map(({ host }) => `${host.name} for a text`)

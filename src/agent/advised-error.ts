@@ -1,20 +1,25 @@
-/** What a program is told where a lock, a group or another copy is not to be had: the ordinary course of things, with the next step. */
+/**
+ * Base class for expected failures of locks, shared groups and channels. Each error carries advice
+ * for the application.
+ */
 import type { MessageText } from '../base/message.js'
 
-/** For each code, whether waiting helps, and the next step. */
+/** For each error code: whether a later retry can succeed, and the suggested next step. */
 export type AdviceByCode<Code extends string> = Readonly<
   Record<Code, readonly [waiting: boolean, next: MessageText]>
 >
 
-/** An error of the ordinary course of things: it says what to do, and whether waiting helps. */
+/**
+ * An expected runtime error that suggests a next step and indicates whether a retry can succeed.
+ */
 export abstract class AdvisedError<Code extends string> extends Error {
   readonly code: Code
-  /** Whether the same call may succeed later without anybody doing something about it. */
+  /** Whether the same call may succeed later without any intervention. */
   readonly waiting: boolean
-  /** What to do about it, as a sentence. */
+  /** The suggested next step, as a sentence. */
   readonly next: string
 
-  /** @param next what to do, where it is not the usual step for that code */
+  /** @param next overrides the default next step for `code` */
   constructor(
     code: Code,
     message: MessageText,

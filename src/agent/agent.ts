@@ -1,7 +1,7 @@
 /**
- * One agent in the real world: sockets, disk and API around one node. Its parts are opened in the
- * order in which their failing would leave the least behind, and closed again when a later one
- * fails.
+ * Starts an agent: one node together with its sockets, data directory and API. Components are
+ * opened in the order that leaves the least behind on failure, and are closed again if a later one
+ * fails to open.
  */
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
@@ -55,16 +55,19 @@ import { bindSockets, type Bound } from './net/sockets.js'
 import { closeOpened } from './process/close-opened.js'
 import { Wires } from './net/wires.js'
 
-/** The rest of a warning about an API with tokens, without HTTPS, that other hosts reach. */
+/** End of the warning logged if other hosts can reach an API that uses tokens without HTTPS. */
 const PLAIN_TOKENS = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
     ${setting('apiCert')} and ${setting('apiKey')} to enable HTTPS.`
 
-/** The same of the port for Patroni, which has no HTTPS. */
+/** The equivalent warning for the Consul-compatible API, which does not support HTTPS. */
 const PLAIN_PATRONI =
   'accepts API tokens over plain HTTP, so they can be read on the network. ' +
   'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
 
-/** What a program may put in the place of an agent's own parts. */
+/**
+ * Options of `runAgent` that replace default components or integrate the agent with the
+ * application.
+ */
 export interface AgentOptions {
   /**
    * A winston or pino logger, or the result of `openLog`. Without one the agent logs nothing, but
@@ -107,7 +110,7 @@ function isConfiguration(given: unknown): given is Configuration {
  *   await agent.ready
  */
 export async function runAgent(given: Configuration, options: AgentOptions = {}): Promise<Agent> {
-  // A program in JavaScript easily passes its settings as they are.
+  // JavaScript callers have no type check and may pass raw settings by mistake.
   if (!isConfiguration(given))
     throw new TypeError(
       'runAgent expects the result of configurationOf: runAgent(configurationOf({ ... }))',
@@ -126,7 +129,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
   const log = withStyle(shared.child?.(speaker) ?? shared, styleOf(asked.origins))
   if (options.server !== undefined) checkServer(options.server)
   const warn = (text: MessageText): void => logMessage(log, 'warn', text)
-  // Undone last first when a later step fails; one entry a step.
+  // Cleanup actions, one per startup step. They run in reverse order if a later step fails.
   const undo: (() => Promise<void> | void)[] = []
   let hasStarted = false
   try {
@@ -149,14 +152,16 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     undo.push(() => dns?.close())
     const { opened, configuration: held } = await openWithReleasedNames(placed, misread, warn)
     undo.push(() => opened.database.close())
-    /** Whether the data directory and the key stay though they are new, and the start fails. */
+    /** Whether a newly created data directory and key must survive a failed start. */
     const isNeeded = (): boolean =>
       hasStarted || (opened.restored === null && isMarked(held.dataDir))
-    // While the directory is held, for nobody else can have put anything into it.
+    // Remove the directory while still holding its lock, so that no other process can have written
+    // to it.
     undo.push(async () => {
       if (opened.isMade && !isNeeded()) await rm(held.dataDir, { recursive: true, force: true })
     })
-    // Only an agent that has its data directory will run. Others would wait for this one to found the ring.
+    // Register for local discovery only after locking the data directory. Otherwise other agents
+    // could wait for one that never starts to bootstrap the ring.
     const neighbours =
       !way && hasNeighbours(placed) ? await meetNeighbours(placed.cluster, address) : undefined
     undo.push(() => neighbours?.leave())
@@ -188,7 +193,7 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     await checkAlone(configuration, opened, address, bound, wires)
     const self = nodeOf(configuration, opened, address)
     speaker.name = self.name
-    // A node that keeps nothing may go on under another host id.
+    // A getter, because an ephemeral node can change its host ID while running.
     Object.defineProperty(speaker, 'hostId', { get: () => self.node.self })
     const recorder = await recorderOf(configuration, self, log)
     undo.push(() => recorder?.close())
@@ -228,7 +233,10 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
   }
 }
 
-/** Lets balancers hear that the services of a program end before its server takes no more connections. */
+/**
+ * Returns a shutdown function that drains the application's services first, so that load balancers
+ * stop routing to the server before it stops accepting connections.
+ */
 function closingOf(
   agent: RunningAgent,
   server: HttpServer | undefined,
@@ -238,7 +246,10 @@ function closingOf(
   return () => agent.drainServices().then(answerLast)
 }
 
-/** Listens at `bind` where that was given, else at the usual port or the next free one. */
+/**
+ * Binds to the `bind` address if one is configured, otherwise to the default port or the next free
+ * one.
+ */
 function bindAt(configuration: Configuration): Promise<Bound> {
   const [host, port] = hostAndPort(configuration.bind)
   return isUnplaced(configuration)
@@ -247,20 +258,27 @@ function bindAt(configuration: Configuration): Promise<Bound> {
 }
 
 /**
- * Takes the neighbours for seeds. All copies of one program may say `expect: 1`: only the first of them founds
- * a ring then, and the others join it.
+ * Uses the agents discovered on this machine as seeds. Every instance of an application may set
+ * `expect: 1`, so only the first keeps it and bootstraps a ring, which the others join.
  */
 function among({ seeds, isFirst }: Neighbourhood, placed: Configuration): Configuration {
   const expect = isFirst || placed.expect !== 1 ? placed.expect : 0
   return Object.freeze({ ...placed, seeds, expect })
 }
 
-/** Whether this agent looks for others on its machine: it was given neither an address nor seeds. */
+/**
+ * Whether to discover other agents on this machine: true if neither an address nor seeds are
+ * configured.
+ */
 function hasNeighbours(configuration: Configuration): boolean {
   return isUnplaced(configuration) && !isGiven(configuration.origins, 'seeds')
 }
 
-/** Why an agent that knows of no other is not to found a ring. @throws {OperatorError} where it was told to */
+/**
+ * Returns the reason, if any, why an agent without seeds must not bootstrap a ring.
+ *
+ * @throws {OperatorError} if `new` is set but bootstrapping is unsafe
+ */
 async function elsewhereOf(
   configuration: Configuration,
   address: Address,
@@ -276,7 +294,7 @@ async function elsewhereOf(
   return member === undefined ? undefined : belongsTo(member, configuration)
 }
 
-/** Loads encryption only where there are keys. */
+/** Imports and opens the encryption layer only if a keyring is configured. */
 async function encryptionOf(
   { keyring, encryption, cluster, dataDir }: Configuration,
   log: Log,
@@ -295,14 +313,14 @@ async function encryptionOf(
   )
 }
 
-/** The node of this agent, and what people and other nodes call it. */
+/** This agent's node with its host ID and name. */
 interface Self {
   readonly node: Node
   readonly hostId: string
   readonly name: string
 }
 
-/** Loads the recorder only where something is recorded. */
+/** Imports and opens the recorder only if `record` is set. */
 async function recorderOf(
   { record, recordSize, recordKeep }: Configuration,
   self: Self,
@@ -313,7 +331,10 @@ async function recorderOf(
   return openRecorder({ path: record, size: recordSize * 1024 * 1024, keep: recordKeep, self, log })
 }
 
-/** Loads a data plane only where rows are kept beside the node, by the agent or by another process. */
+/**
+ * Imports and opens a data plane only if the built-in key-value store or an external store is
+ * configured.
+ */
 async function dataOf(
   configuration: Configuration,
   { node, hostId }: Self,
@@ -356,7 +377,8 @@ async function dataOf(
 }
 
 /**
- * Asks where this node last was, and where others know it, whether it runs there from another copy of the data directory.
+ * Checks that this node is not already running from a copy of its data directory. Probes the node's
+ * previous address and the address that its peers have for it.
  *
  * @throws {OperatorError} identity.in-use
  */
@@ -396,7 +418,7 @@ function nodeOf(configuration: Configuration, opened: Opened, address: Address):
   return { node: new Node({ ...identity, ...chain, ...around }, now), hostId, name }
 }
 
-/** Listens at `api`, or where that fails at `apiElse`: see `Configuration`. */
+/** Opens the API at `api`, and falls back to `apiElse` if that fails. See `Configuration`. */
 async function openApiAt(
   given: Configuration,
   sources: Promise<ApiSources>,
@@ -428,14 +450,14 @@ async function openApiWhere(
   log: Log,
 ): Promise<Api | undefined> {
   const { apiHosts, apiOpen, apiCert, apiKey } = given
-  // An agent that was told no address takes the next free port where the usual one is taken.
+  // An agent without a configured address uses the next free port if the default is taken.
   const isChosen = isGiven(given.origins, 'api') && given.apiElse === ''
   const isFree = isUnplaced(given) && !isChosen && api === ownSettings.api.default
   const place = api === 'off' ? undefined : apiPlace(api)
   if (place === undefined) return undefined
   const certificate = await certificateOf({ apiCert, apiKey }, log)
-  // With tokens a page of another site gets nothing, for it has none. Without --api-open programs may ask by
-  // any name, as released builds let them.
+  // With tokens, DNS rebinding is harmless because a foreign page has no token. Without --api-open,
+  // non-browser clients may use any host name, for backward compatibility.
   const anyName = access !== undefined || !apiOpen
   try {
     const options = { names: apiHosts, anyName, isFree, access, certificate }
@@ -453,7 +475,11 @@ async function openApiWhere(
   }
 }
 
-/** Loads the part of Consul's API only where `consul` is given. @throws {OperatorError} consul.open */
+/**
+ * Imports and opens the Consul-compatible API only if `consul` is set.
+ *
+ * @throws {OperatorError} consul.open
+ */
 async function openConsulAt(
   { consul, apiOpen, tokensFile }: Configuration,
   sources: Promise<ApiSources>,
@@ -477,7 +503,7 @@ async function openConsulAt(
   )
 }
 
-/** Loads DNS only where it is asked for. */
+/** Imports and opens the DNS server only if `dns` is set. */
 async function openDnsAt(
   { dns, dnsZone }: Configuration,
   sources: Promise<ApiSources>,
@@ -496,14 +522,14 @@ async function openDnsAt(
   return openDns(place, names)
 }
 
-/** Loads TLS only where files of a certificate are given. */
+/** Imports the TLS code only if a certificate or key file is configured. */
 async function certificateOf(files: CertificateFiles, log: Log): Promise<Certificate | undefined> {
   if (files.apiCert === '' && files.apiKey === '') return undefined
   const { openCertificate } = await import('./api/certificate.js')
   return openCertificate(files, (level, text) => log.say(level, text))
 }
 
-/** Reads the tokens file only where a port asks for tokens. */
+/** Loads the tokens file, unless none is configured or both HTTP listeners are disabled. */
 async function accessOf(
   { tokensFile, api, consul }: Configuration,
   log: Log,

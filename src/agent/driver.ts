@@ -1,7 +1,7 @@
 /**
- * Drives one machine in real time: feeds it what happened with the time, performs its effects in
- * order and keeps a single timer for its next deadline. After a stall, what waits in the sockets is
- * read before deadlines fire.
+ * Runs a state machine in real time: passes it inputs with the current time, performs its effects
+ * in order, and keeps one timer for its next deadline. After a process pause, pending socket input
+ * is read before deadlines fire.
  */
 import { forAll } from '../base/for-all.js'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
@@ -9,16 +9,17 @@ import type { Ending, Hold, Machine, Millis, Ticket } from '../base/machine.js'
 import { LONGEST_TIMER, monotonic } from './system/clock.js'
 
 /**
- * A timer that rings more than this after its deadline was held up, and datagrams may wait in the sockets
- * that would have moved the deadline: they are read first.
+ * A timer that fires later than this indicates a pause. Datagrams that would have moved the
+ * deadline may be waiting in the sockets, so they are read first.
  */
 const LATE: Millis = 4
-/** Most turns of the event loop in which waiting datagrams are read first; one turn reads about 32. */
+/** Limit on the event loop ticks spent reading such datagrams. One tick reads about 32. */
 const TURNS = 64
 
 /**
- * Where effects go: in an agent messages to `net/wires.ts`, writes to `disk/store.ts`, and events to its
- * log, its API and its program (`running.ts`). None may call back before it returned, except by `command`.
+ * Performs a machine's effects. In an agent, messages go to `net/wires.ts`, writes to
+ * `disk/store.ts`, and events to `running.ts`. A handler must not re-enter the driver
+ * synchronously, except through `command`.
  */
 export interface Outlets<Event> {
   send(to: Address, bytes: Uint8Array): void
@@ -31,16 +32,16 @@ export class Driver<Command, Event> {
   private readonly machine: Machine<Command, Event>
   private readonly outlets: Outlets<Event>
   private timer: NodeJS.Timeout | undefined
-  /** The deadline that the timer rings for. */
+  /** The deadline for which the timer is set. */
   private armedFor: Millis = NEVER
-  /** Datagrams and frames received so far: a turn of the event loop that adds none found the sockets empty. */
+  /** Counts datagrams and frames. If a tick leaves it unchanged, the sockets are empty. */
   private heard = 0
-  /** Waiting datagrams are read before a deadline that has passed. */
+  /** True while pending datagrams are read ahead of an overdue deadline. */
   private yielding = false
-  /** Effects are being performed: those of a command that is given meanwhile wait. */
+  /** While true, the effects of further commands are deferred to keep their order. */
   private performing = false
   private stopped = false
-  /** Effects of commands given while others were performed; at most one entry a command. */
+  /** The deferred effects. Bounded: one entry per re-entrant command. */
   private waiting: (readonly Effect<Event>[])[] = []
 
   constructor(machine: Machine<Command, Event>, outlets: Outlets<Event>) {
@@ -54,7 +55,10 @@ export class Driver<Command, Event> {
     this.perform(this.machine.receive(from, bytes, via, monotonic()))
   }
 
-  /** The effects are performed; they are given back so that a refusal can be read. */
+  /**
+   * Runs a command and performs its effects. They are also returned, so that the caller can detect
+   * a rejection.
+   */
   command(command: Command): readonly Effect<Event>[] {
     if (this.stopped) return []
     const effects = this.machine.command(command, monotonic())
@@ -70,7 +74,7 @@ export class Driver<Command, Event> {
     if (!this.stopped) this.perform(this.machine.closed(peer, why, monotonic()))
   }
 
-  /** Nothing reaches the machine after this. */
+  /** Cancels the timer and ignores all further input. */
   stop(): void {
     this.stopped = true
     clearTimeout(this.timer)
@@ -112,8 +116,8 @@ export class Driver<Command, Event> {
   }
 
   /**
-   * A deadline that moved later leaves the timer alone: one that rings early is cheaper than one
-   * set again.
+   * If the deadline moved later, the timer is left alone: firing early is cheaper than resetting
+   * it.
    */
   private arm(): void {
     const at = this.machine.wakeAt

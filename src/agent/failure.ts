@@ -1,18 +1,19 @@
 /**
- * An operator's mistake, or the world's: a stable code, one sentence that says what failed and why,
- * and what to do next. Bugs are assertions and junk is a value; neither of them comes here.
+ * Errors caused by configuration or the environment. Each has a stable code, a sentence on what
+ * failed and why, and a next step. Bugs use assertions instead, and malformed network input is
+ * reported by return value.
  */
 import { advise, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
 import { StructuredMessage, type MessageText } from '../base/message.js'
 
-/** What an operator can mend: thrown, and told with the next step. */
+/** An error that an operator can fix, with a suggested next step. */
 export class OperatorError extends Error {
   override readonly name = 'OperatorError'
-  /** Stable, for programs: `port.taken`, `data.locked`. */
+  /** A stable, machine-readable code, such as `port.taken` or `data.locked`. */
   readonly code: string
   /** What to do about it, as text. */
   readonly next: string
-  /** The same as values; bounded: advice has a few steps. */
+  /** `next` in structured form. Bounded: advice has only a few steps. */
   readonly steps: readonly AdvisedStep[]
   /** `message` and `next` before rendering, for outputs that have their own style. */
   readonly unrendered: { readonly message: MessageText; readonly next: MessageText }

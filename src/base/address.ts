@@ -1,23 +1,28 @@
 /**
- * Addresses, HOST:PORT, as text and as bytes. In a message an address is a byte for its family, four or sixteen bytes
- * for the host, and the port.
+ * Parses, formats and encodes HOST:PORT addresses. On the wire an address is one family byte, 4 or
+ * 16 bytes of IP address, and a 16-bit port.
  */
 import type { Address } from './machine.js'
 import type { Reader, Writer } from './bytes.js'
 import type { Codec } from './codec.js'
 
-/** The family byte of an address. */
+/** Values of the family byte. */
 const IPV4 = 4
 const IPV6 = 6
 
-/** An address in a message. '' stands for an unknown address, which has the family 0. */
+/**
+ * Wire codec for an address. The empty string means an unknown address and is encoded as family 0.
+ */
 export const address: Codec<Address> = {
   write: (out, value) =>
     value === '' || isAddress(value) ? writeAddress(out, value) : out.refuse(),
   read: readAddress,
 }
 
-/** Splits HOST:PORT or [IPv6]:PORT, where the host may be a name. @returns undefined for any other text */
+/**
+ * Splits HOST:PORT or [IPv6]:PORT. The host may be a DNS name.
+ * @returns undefined if the text has neither form
+ */
 export function splitAddress(text: string): { host: string; port: number } | undefined {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^[\]:]+)):(\d{1,5})$/.exec(text)
   const host = match?.[1] ?? match?.[2]
@@ -25,12 +30,12 @@ export function splitAddress(text: string): { host: string; port: number } | und
   return host === undefined || port > 65535 ? undefined : { host, port }
 }
 
-/** Whether only processes on the same host can reach this host, given as an address or a name. */
+/** Whether a host name or IP address refers to the loopback interface. */
 export function isLoopback(host: string): boolean {
   return host === '::1' || host === 'localhost' || /^127(\.\d{1,3}){3}$/.test(host)
 }
 
-/** Whether two nodes are on one host, which has many addresses of loopback. */
+/** Whether two addresses are on the same host. All loopback addresses count as one host. */
 export function isSameHost(one: Address, other: Address): boolean {
   const [a = '', b = ''] = [one, other].map((each) => splitAddress(each)?.host)
   return a === b || (isLoopback(a) && isLoopback(b))
@@ -40,7 +45,7 @@ export function joinAddress(host: string, port: number): Address {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** Whether a text is an IP address with a port: a message has no room for names. */
+/** Whether the text is an IP address with a port. The wire format cannot carry DNS names. */
 function isAddress(text: string): boolean {
   const parts = splitAddress(text)
   return parts !== undefined && hostBytes(parts.host) !== undefined
@@ -55,7 +60,9 @@ export function writeAddress(out: Writer, address: Address): void {
   out.u16(parts.port)
 }
 
-/** Reads an address; '' is an unknown one. The reader fails at an unknown family. */
+/**
+ * Reads an address, or '' for an unknown one. An invalid family byte marks the reader as failed.
+ */
 export function readAddress(from: Reader): Address {
   const family = from.u8()
   if (family === 0) return ''
@@ -89,7 +96,7 @@ function bytesOfV6(host: string): readonly number[] | undefined {
   return groups.flatMap((group) => [parseInt(group, 16) >> 8, parseInt(group, 16) & 255])
 }
 
-/** The text of an IPv6 address by RFC 5952, in which the first longest run of zero groups is `::`. */
+/** Formats an IPv6 address as in RFC 5952: the first longest run of zero groups becomes `::`. */
 export function compressV6(groups: readonly number[]): string {
   let from = -1
   let size = 1

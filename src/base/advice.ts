@@ -1,7 +1,7 @@
 /**
- * Advice to an operator as values. Tests carry the steps out, the dashboard turns them into buttons,
- * and their text is rendered here. Steps are ordered by cost: one that gives up data comes last,
- * with the condition under which it applies.
+ * Structured advice for operators. Tests execute the steps, the dashboard turns them into buttons,
+ * and this file renders them as text. Steps are ordered by cost: a step that loses data comes last
+ * and states the condition under which it applies.
  */
 import { listed } from './listed.js'
 import {
@@ -18,22 +18,37 @@ import {
 import { sentence } from './sentence.js'
 import { shellWord } from './shell-word.js'
 
-/** An action. A node is identified by its name, or by its host ID if the name is not unique. */
+/**
+ * An action for the operator. A node is identified by its name, or by its host ID if the name is
+ * not unique.
+ */
 export type AdvisedAction =
-  /** Starts agents that are down, each with its own data directory. `at` is where one runs without it. */
+  /**
+   * Starts agents that are down, each with its original data directory. `at` is the address of an
+   * agent that currently runs without that directory.
+   */
   | { readonly do: 'start'; readonly nodes: readonly string[]; readonly at?: string }
   | { readonly do: 'stop'; readonly node: string }
-  /** Starts a new agent, with an empty data directory, that takes the place of a member. */
+  /** Starts a new agent with an empty data directory to replace a member. */
   | ({ readonly do: 'replace'; readonly node: string } & StartFlags)
-  /** Starts a new agent, with an empty data directory, that joins as a further node. */
+  /** Starts a new agent with an empty data directory to join as an additional node. */
   | ({ readonly do: 'join'; readonly dataDir?: string } & StartFlags)
-  /** Types a command. `on` is the node at whose host; absent: wherever the API of an agent is reached. */
+  /**
+   * Runs a command on the host of node `on`. Without `on`, any host that can reach an agent's API
+   * will do.
+   */
   | { readonly do: 'run'; readonly argv: readonly string[]; readonly on?: string }
-  /** Waits for something that happens automatically. `parts` is `for` with its commands as values. */
+  /**
+   * Waits for something that happens automatically. `parts` is the structured form of the text in
+   * `for`.
+   */
   | { readonly do: 'wait'; readonly for: string; readonly parts?: readonly MessagePart[] }
   /** Leaves nodes untouched, because the cluster currently depends on their disks or votes. */
   | { readonly do: 'keep'; readonly nodes: readonly string[] }
-  /** Copies the keyring file from one host to others. `isFirst`: those were started without one. */
+  /**
+   * Copies the keyring file from one host to others. `isFirst` is set if the target nodes were
+   * started without a keyring.
+   */
   | {
       readonly do: 'copy keyring'
       readonly from: string
@@ -49,26 +64,28 @@ export type AdvisedAction =
       readonly do: 'restart'
       readonly node: string
       readonly flags?: readonly string[]
-      /** Set if the other nodes can never form a quorum without it. */
+      /** Set if the other nodes cannot form a quorum without this node. */
       readonly halts?: true
     }
   /** A manual action for which there is no command. */
   | {
       readonly do: 'mend'
       readonly how: string
-      /** `how` with its commands and settings as values. Absent if it contains none. */
+      /** The structured form of `how`. Absent if the text contains no commands or settings. */
       readonly parts?: readonly MessagePart[]
       readonly on?: string
     }
 
-/** What a new agent has to be told, where that is not the default. */
+/** Non-default flags that a new agent needs. */
 interface StartFlags {
   readonly dc?: string
   readonly rack?: string
   readonly tokens?: number
-  /** Agents that it contacts first, in a cluster without keys, which has no code. */
+  /** Seed addresses. Used in unencrypted clusters, which have no join token. */
   readonly seeds?: readonly string[]
-  /** Its other flags, with their values, by what the agents of this cluster have in common. */
+  /**
+   * Additional flags and their values, derived from the settings that the cluster's agents share.
+   */
   readonly more?: readonly string[]
 }
 
@@ -92,25 +109,27 @@ export const CASES = {
 } as const
 
 export type AdvisedStep = AdvisedAction & {
-  /** Absent: it is the next step. */
+  /** The condition under which the step applies. Absent if the step is unconditional. */
   readonly when?: keyof typeof CASES
-  /** What it is for, as the beginning of a sentence, where that is not plain. */
+  /** The purpose of the step, if not obvious, phrased as the start of a sentence. */
   readonly why?: string
-  /** Names of nodes whose data is lost by it, unless others have it: the last resort. */
+  /** Nodes whose unreplicated data this step destroys. Marks the step as a last resort. */
   readonly loses?: readonly string[]
 }
 
-/** What stands for a folder that the operator chooses. */
+/** Placeholder for a directory that the operator chooses. */
 const EMPTY = 'EMPTY-DIR'
 const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
 
-/** The steps of a report, and the same as one text, for answers that have it as `next`. */
+/**
+ * The recommended steps of a report. `next` holds the same steps as one text, for API responses.
+ */
 export interface Advice {
   readonly next: string
   readonly steps: readonly AdvisedStep[]
 }
 
-/** @param given steps; a text becomes a manual step, and '' is skipped */
+/** Builds advice from steps. A text becomes a manual step, and empty strings are skipped. */
 export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice {
   const steps = given
     .filter((step) => step !== '')
@@ -135,14 +154,14 @@ function partsIfNotPlain(text: MessageText): { parts?: readonly MessagePart[] } 
   return parts.every((part) => typeof part === 'string') ? {} : { parts }
 }
 
-/** Why something cannot be, and what helps. */
+/** The reason why a request was rejected, and the steps that resolve it. */
 export interface AdvisedRefusal {
-  /** Without a full stop. */
+  /** Has no trailing period. */
   readonly reason: string
   readonly steps?: readonly AdvisedStep[]
 }
 
-/** The reason with the steps as one text, as answers and logs have it. */
+/** Formats the reason and the steps as one text, for API responses and logs. */
 export function sayRefused({ reason, steps = [] }: AdvisedRefusal): string {
   return steps.length === 0 ? reason : `${sentence(reason)} ${sayAll(steps)}`
 }
@@ -174,12 +193,12 @@ export function describeSteps(steps: readonly AdvisedStep[]): StructuredMessage 
   return joinMessages(steps.map(describeStep))
 }
 
-/** One step as one sentence. */
+/** Formats a step as one plain-text sentence. */
 export function say(step: AdvisedStep): string {
   return describeStep(step).text
 }
 
-/** One step as one sentence, with its commands and settings as values. */
+/** Describes a step in one sentence, keeping commands and settings structured. */
 export function describeStep(step: AdvisedStep): StructuredMessage {
   const { when, why, loses } = step
   const cases = [when && CASES[when], why, loses && 'as a last resort'].filter(
@@ -193,7 +212,7 @@ export function describeStep(step: AdvisedStep): StructuredMessage {
   return sentence(whole.text) === whole.text ? whole : msg`${whole}.`
 }
 
-/** The command of a step as words; undefined where it is none of murmur. */
+/** Returns the command line of a step as an argument list, or undefined if the step has none. */
 export function commandOf(step: AdvisedAction): readonly string[] | undefined {
   switch (step.do) {
     case 'run':
@@ -262,7 +281,9 @@ function at(node: string | undefined): string {
   return node === undefined ? '' : ` on the host of ${node}`
 }
 
-/** A join token contains the addresses, the name and the key of the cluster. */
+/**
+ * Without seeds the flags use a join token, which contains the cluster's addresses, name and key.
+ */
 function flagsOf({ dc, rack, tokens, seeds, more = [] }: StartFlags, dataDir: string): string[] {
   return [
     ...(seeds === undefined ? ['--join', 'TOKEN'] : ['--seeds', seeds.join()]),

@@ -1,27 +1,34 @@
 /**
- * Assertions, which are also checked in production. One that fails is a bug of this program. Bad input from the network and
- * mistakes of operators are handled without assertions.
+ * Assertions, which stay enabled in production. A failed assertion is a bug in this code. Malformed
+ * network input and operator mistakes are handled without assertions.
  */
 
-/** A failed assertion. Nothing catches it: the process ends with its message. */
+/** A failed assertion. Never caught: the process exits with the message. */
 export class Bug extends Error {
   override readonly name = 'Bug'
 }
 
 /**
- * @param belief what should be true; a constant text where speed matters, since it is also made if `holds` is true
- * @throws {Bug} when `holds` is false
+ * @param belief describes the invariant. Use a constant string on hot paths, because the argument
+ *   is evaluated even if the assertion passes.
+ * @throws {Bug} if the condition is false
  */
 export function assert(holds: boolean, belief: string): asserts holds {
   if (!holds) throw new Bug(`assertion failed: ${belief}`)
 }
 
-/** For the default of a switch over all kinds: the compiler reports a kind without a case. @throws {Bug} always */
+/**
+ * For the default branch of an exhaustive switch, so that the compiler reports a missing case.
+ * @throws {Bug} always
+ */
 export function assertNever(value: never, what = 'kind'): never {
   throw new Bug(`unexpected ${what}: ${JSON.stringify(value)}`)
 }
 
-/** The element at an index. @throws {Bug} when the list has none there */
+/**
+ * Returns the element at an index.
+ * @throws {Bug} if there is no such element
+ */
 export function at<T>(list: ArrayLike<T>, index: number): T {
   const value = list[index]
   if (value === undefined)
@@ -29,7 +36,10 @@ export function at<T>(list: ArrayLike<T>, index: number): T {
   return value
 }
 
-/** A value that cannot be missing. @throws {Bug} when it is */
+/**
+ * Returns the value, narrowed to its non-null type.
+ * @throws {Bug} if the value is null or undefined
+ */
 export function known<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new Bug(`missing: ${what}`)
   return value

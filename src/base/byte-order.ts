@@ -1,6 +1,9 @@
-/** The lexicographic order of byte strings. */
+/** Lexicographic comparison of byte strings. */
 
-/** @returns a negative number where `a` comes before `b`, 0 where they are equal, else a positive one */
+/**
+ * @returns a negative number if `a` sorts before `b`, 0 if they are equal, and a positive number
+ *   otherwise
+ */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length)
   for (let i = 0; i < shared; i++) {

@@ -1,48 +1,50 @@
 /**
- * Writes and reads messages as bytes. Neither throws: a writer that is full and a reader of bad input set a flag, which
- * the caller checks at the end. Numbers are big-endian.
+ * Binary writer and reader for messages. Neither throws on overflow or malformed input: each sets a
+ * flag that the caller checks at the end. Fixed-width integers are big-endian.
  */
 import { assert } from './assert.js'
 import { readUtf8, utf8Length, writeUtf8 } from './utf8.js'
 
-/** The largest integer of a varint, which is the largest that a number in JavaScript holds exactly. */
+/** The largest varint value, equal to the largest safe integer in JavaScript. */
 export const VARINT_LIMIT = Number.MAX_SAFE_INTEGER
 
-/** 2^-32, to get the bits above the low 32. */
+/** Multiplying by this extracts the bits above the low 32. */
 const PER_WORD = 1 / 4294967296
 
 /**
- * The size of a slab, a buffer that small messages share. A message stays where it was written, so that nothing is
- * copied, and its bytes are not used again.
+ * Size of a slab, a buffer shared by consecutive small messages. A finished message is a view of
+ * the slab, which avoids a copy, so slab bytes are never reused.
  */
 const SLAB_BYTES = 32768
 
 /**
- * Writes messages of a limited size. What does not fit, or what no reader would take, sets `full`, and then nothing more
- * is written.
+ * Writes messages of bounded size. A value that does not fit, or that a reader would reject, sets
+ * `full`, and later writes are ignored.
  */
 export class Writer {
-  /** The present slab; when it is used up, a new one replaces it. */
+  /** The current slab. Replaced when it is used up. */
   private buffer: Uint8Array<ArrayBuffer>
   /**
-   * The memory of `buffer`. Kept here, because asking a view for it takes as long as making a view.
+   * The ArrayBuffer behind `buffer`. Cached because reading it from a typed array costs as much as
+   * creating a view.
    */
   private memory: ArrayBuffer
-  /** The same bytes, for writing numbers of several bytes at once. */
+  /** A view of the slab for writing multi-byte integers. */
   private view: DataView
-  /** Where the message begins, and the end of what is written, in the slab. */
+  /** Slab offsets of the start of the current message and of the write position. */
   private start = 0
   private end = 0
-  /** Where writing must end; -1 once something did not fit. */
+  /** Slab offset that writes must not pass, or -1 after an overflow. */
   private limit: number
+  /** The end of the space for the current message. Restores `limit` after an overflow. */
   private bound: number
   private readonly capacity: number
-  /** Whether the message has something that its reader would not take. */
+  /** Whether the message contains a value that a reader would reject. */
   refused = false
   /** Whether the rest of the slab may be too small for the next message. */
   private spent = false
 
-  /** @param capacity bytes of the largest message */
+  /** @param capacity the maximum message size in bytes */
   constructor(capacity: number) {
     this.capacity = capacity
     this.buffer = new Uint8Array(capacity)
@@ -52,7 +54,7 @@ export class Writer {
     this.bound = capacity
   }
 
-  /** Whether something did not fit, or was refused. */
+  /** Whether a value did not fit or was rejected. */
   get full(): boolean {
     return this.limit < 0
   }
@@ -64,7 +66,7 @@ export class Writer {
 
   /** Begins the next message, of at most `limit` bytes. */
   reset(limit = this.capacity): this {
-    assert(limit <= this.capacity, 'the limit within the capacity')
+    assert(limit <= this.capacity, "the message limit is within the writer's capacity")
     if (this.spent) this.renew()
     this.end = this.start
     this.bound = this.start + limit
@@ -73,7 +75,7 @@ export class Writer {
     return this
   }
 
-  /** Removes all that was written after the length was `mark`, and unsets `full`. */
+  /** Truncates the message to an earlier length and clears `full`. */
   rewind(mark: number): void {
     this.end = this.start + mark
     this.limit = this.bound
@@ -96,7 +98,7 @@ export class Writer {
     this.end += 4
   }
 
-  /** An integer of 48 bits. */
+  /** Writes an unsigned 48-bit integer. */
   u48(value: number): void {
     if (!this.claim(6)) return
     const { view, end } = this
@@ -105,7 +107,10 @@ export class Writer {
     this.end = end + 6
   }
 
-  /** A byte and an integer of 48 bits at once, because each claim of gossip begins with these. */
+  /**
+   * Writes a byte and a 48-bit integer with one bounds check. Every gossiped member update starts
+   * with this pair.
+   */
   u8u48(first: number, value: number): void {
     if (!this.claim(7)) return
     const { view, end } = this
@@ -115,7 +120,7 @@ export class Writer {
     this.end = end + 7
   }
 
-  /** An integer from 0 to 2^53-1 as LEB128: seven bits in each byte, the lowest first. */
+  /** Writes an integer from 0 to 2^53-1 as LEB128: seven bits per byte, least significant first. */
   varint(value: number): void {
     if (value >= 0 && value < 128) this.u8(value)
     else if ((value | 0) === value && value > 0 && value < 16384)
@@ -129,14 +134,20 @@ export class Writer {
     this.end += bytes.length
   }
 
-  /** Length, then bytes. @param most the longest that the reader accepts, in bytes */
+  /**
+   * Writes a length-prefixed byte string.
+   * @param most the maximum length that the reader accepts
+   */
   blob(bytes: Uint8Array, most = Infinity): void {
     if (bytes.length > most) return this.refuse()
     this.varint(bytes.length)
     this.raw(bytes)
   }
 
-  /** Length in bytes, then UTF-8. @param most the longest that the reader accepts, in bytes */
+  /**
+   * Writes a length-prefixed UTF-8 string.
+   * @param most the maximum encoded length that the reader accepts
+   */
   text(value: string, most = Infinity): void {
     const size = utf8Length(value)
     if (size > most) return this.refuse()
@@ -146,30 +157,39 @@ export class Writer {
     this.end += size
   }
 
-  /** Ends a message that its reader would not take: it counts as one that does not fit. */
+  /** Marks the message as invalid because a reader would reject it. Also sets `full`. */
   refuse(): void {
     if (this.spent) this.reset()
     this.limit = -1
     this.refused = true
   }
 
-  /** The bytes that were written after the length was `mark`. They are valid until the next write. */
+  /**
+   * Returns a view of the message from the given offset to the write position. Valid until the next
+   * write.
+   */
   since(mark: number): Uint8Array {
     return this.buffer.subarray(this.start + mark, this.end)
   }
 
-  /** Overwrites three bytes, such as a length that is known only afterwards. */
+  /**
+   * Overwrites a 24-bit integer, such as a length prefix that is known only after the payload is
+   * written.
+   */
   patch24(offset: number, value: number): void {
-    assert(offset + 3 <= this.length, 'patch within what is written')
+    assert(offset + 3 <= this.length, 'the patched bytes have already been written')
     const from = this.start + offset
     this.buffer[from] = value >>> 16
     this.buffer[from + 1] = value >>> 8
     this.buffer[from + 2] = value
   }
 
-  /** Ends the message. @returns its bytes @throws {Bug} when something did not fit and was not rewound */
+  /**
+   * Finishes the message and returns its bytes.
+   * @throws {Bug} if the message overflowed and was not rewound
+   */
   take(): Uint8Array {
-    assert(!this.full, 'taken although something did not fit')
+    assert(!this.full, 'a finished message has not overflowed')
     if (this.capacity > SLAB_BYTES / 8) return this.buffer.slice(this.start, this.end)
     const taken = new Uint8Array(this.memory, this.start, this.length)
     this.start = this.end
@@ -179,7 +199,10 @@ export class Writer {
     return taken
   }
 
-  /** Takes a new slab. Only the next write does this, since a writer of a single message needs no further slab. */
+  /**
+   * Allocates a new slab. Deferred until the next write, so that a writer used for one message
+   * never allocates one.
+   */
   private renew(): void {
     this.buffer = new Uint8Array(SLAB_BYTES)
     this.memory = this.buffer.buffer
@@ -191,7 +214,7 @@ export class Writer {
   private longVarint(value: number): void {
     assert(
       value >= 0 && value <= VARINT_LIMIT && Number.isInteger(value),
-      'a varint is a whole number below 2^53',
+      'a varint is a non-negative integer below 2^53',
     )
     let rest = value
     while (rest >= 128) {
@@ -214,19 +237,22 @@ export class Writer {
 }
 
 /**
- * Reads a message that may be bad input. A read beyond the end or above a limit sets `failed`, and every further read
- * gives 0 or nothing.
+ * Reads untrusted input. Reading past the end, or a value above its limit, sets `failed`. Later
+ * reads then return zero or an empty value.
  */
 export class Reader {
   failed = false
-  /** Whether something was above its limit. */
+  /** Whether a length or count exceeded its limit. */
   exceeded = false
   private bytes: Uint8Array
   private offset = 0
   private end: number
   private readonly lenient: boolean
 
-  /** @param lenient whether to read on where something is above its limit, to tell such a message from junk */
+  /**
+   * @param lenient keep reading after a limit is exceeded, to distinguish an oversized message from
+   *   a malformed one
+   */
   constructor(bytes: Uint8Array, lenient = false) {
     this.bytes = bytes
     this.end = bytes.length
@@ -242,7 +268,7 @@ export class Reader {
     return this.bytes[this.offset++] ?? 0
   }
 
-  /** The next byte without reading past it; -1 at the end. */
+  /** Returns the next byte without consuming it, or -1 at the end. */
   peek(): number {
     return this.offset < this.end ? (this.bytes[this.offset] ?? 0) : -1
   }
@@ -292,7 +318,7 @@ export class Reader {
 
   /** A copy of the last `size` bytes that were read. */
   last(size: number): Uint8Array {
-    // `slice` of a Buffer would not copy, and so keep the whole packet in memory.
+    // `Buffer.slice` does not copy, so it would keep the entire packet in memory.
     return new Uint8Array(this.bytes.subarray(this.offset - size, this.offset))
   }
 
@@ -301,7 +327,10 @@ export class Reader {
     else this.offset += size
   }
 
-  /** A hash of the four bytes at an offset from here, without reading past them; 0 where fewer are left. */
+  /**
+   * Hashes the four bytes at `offset` from the read position without consuming them. Returns 0 if
+   * the input is too short.
+   */
   glance(offset: number): number {
     const from = this.offset + offset
     if (from + 4 > this.end) return 0
@@ -310,7 +339,10 @@ export class Reader {
     return ((high | (bytes[from + 2] ?? 0)) << 6) ^ (bytes[from + 3] ?? 0)
   }
 
-  /** Skips these bytes if they come next. @returns whether they did */
+  /**
+   * Consumes the given bytes if the input continues with them.
+   * @returns whether they matched
+   */
   skipSame(bytes: Uint8Array): boolean {
     if (bytes.length > this.left) return false
     for (let i = 0; i < bytes.length; i++)
@@ -319,12 +351,12 @@ export class Reader {
     return true
   }
 
-  /** Length, then bytes. @param most the longest that is accepted, in bytes */
+  /** Reads a length-prefixed byte string into a copy. */
   blob(most: number): Uint8Array {
     return new Uint8Array(this.view(most))
   }
 
-  /** As `blob`, but a view of the message instead of a copy. @param most the longest that is accepted, in bytes */
+  /** Like `blob`, but returns a view of the input instead of a copy. */
   view(most: number): Uint8Array {
     const size = this.varint()
     if (size > most) this.exceed()
@@ -334,7 +366,7 @@ export class Reader {
     return this.bytes.subarray(this.offset - size, this.offset)
   }
 
-  /** Length in bytes, then UTF-8. @param most the longest that is accepted, in bytes */
+  /** Reads a length-prefixed UTF-8 string. */
   text(most: number): string {
     const size = this.varint()
     if (size > most) this.exceed()
@@ -346,7 +378,10 @@ export class Reader {
     return value ?? ''
   }
 
-  /** Limits reading to the next `size` bytes, until `resume`. @returns the argument for `resume` */
+  /**
+   * Limits reading to the next `size` bytes, until `resume`.
+   * @returns the previous end, to pass to `resume`
+   */
   confine(size: number): number {
     const outer = this.end
     if (size > this.left) this.fail()
@@ -361,7 +396,7 @@ export class Reader {
     this.end = outer
   }
 
-  /** Something is above its limit. */
+  /** Records that a length or count exceeded its limit. Fails the reader unless it is lenient. */
   exceed(): void {
     this.exceeded = true
     if (!this.lenient) this.fail()

@@ -1,4 +1,4 @@
-/** What a value is, for the sentence that refuses it: programs in JavaScript pass anything. */
+/** Describes a value for an argument validation error. JavaScript callers can pass any type. */
 export function described(value: unknown): string {
   switch (typeof value) {
     case 'undefined':

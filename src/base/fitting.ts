@@ -1,6 +1,9 @@
-/** Fills messages of a limited size. */
+/** Sizes batches for messages with a byte limit. */
 
-/** How many of the first items have at most `most` bytes together; at least 1, even if that one is larger. */
+/**
+ * Counts the leading items whose total size is within the limit. The first item always counts, even
+ * if it alone exceeds the limit.
+ */
 export function fitting<T>(items: readonly T[], most: number, sizeOf: (item: T) => number): number {
   let bytes = 0
   const end = items.findIndex((item, i) => {

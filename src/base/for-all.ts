@@ -1,7 +1,8 @@
 /**
- * Does the same with each, also after one has thrown: whoever waits for another one would else wait for ever.
+ * Calls the callback for every item, even if some calls throw. Otherwise one failure would leave
+ * callers that wait on the remaining items hanging forever.
  *
- * @throws the first error, at the end
+ * @throws the first error, after all items have been processed
  */
 export function forAll<Item>(items: Iterable<Item>, act: (item: Item) => void): void {
   const thrown: unknown[] = [] // bounded by the items

@@ -1,6 +1,6 @@
-/** Reads JSON that may be bad input. */
+/** Helpers for parsing untrusted JSON. */
 
-/** The value of a JSON text; undefined where the text is not JSON. */
+/** Parses JSON, or returns undefined if the text is invalid. */
 export function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text)
@@ -9,13 +9,17 @@ export function parsedJson(text: string): unknown {
   }
 }
 
-/** The levels of nested objects and lists that a file may have. No valid file has ten. */
+/** Maximum nesting of objects and arrays in a file. Valid files have fewer than ten levels. */
 export const DEEPEST = 100
 export const TOO_DEEP = `it is nested more than ${DEEPEST} levels deep`
 
-/** Whether a value nests more than DEEPEST levels: a recursive walk might then run out of stack. */
+/**
+ * Whether a value is nested deeper than `DEEPEST`, so that a recursive walk could overflow the
+ * stack.
+ */
 export function isTooDeep(value: unknown): boolean {
-  // Each part once: in YAML a list may hold itself, also twice.
+  // The set removes duplicates at each level: through aliases, a YAML list can contain itself
+  // several times.
   let level = new Set([value])
   for (let left = DEEPEST; left >= 0 && level.size > 0; left--)
     level = new Set([...level].flatMap(partsOf))

@@ -1,6 +1,7 @@
 /**
- * A queue as a linked list with an index, so that items in its middle can be removed in constant time. Places name each
- * other by key: a snapshot follows references, and would nest as deeply as the queue is long.
+ * A FIFO queue with constant-time removal by key, built as a doubly linked list plus an index.
+ * Nodes link by key instead of by reference, because a snapshot follows references and would nest
+ * as deeply as the queue is long.
  */
 
 interface Place<Key, T> {
@@ -27,7 +28,7 @@ export class LinkedQueue<Key, T> {
     return this.places.get(key)?.item
   }
 
-  /** Adds an item at the end. The queue must not have its key yet. */
+  /** Appends an item. The key must not already be in the queue. */
   add(key: Key, item: T): void {
     const before = this.last
     this.places.set(key, { item, before, behind: undefined })
@@ -35,14 +36,17 @@ export class LinkedQueue<Key, T> {
     this.last = key
   }
 
-  /** Removes an item. @returns whether the queue had it */
+  /**
+   * Removes an item.
+   * @returns whether the key was in the queue
+   */
   leave(key: Key): boolean {
     const place = this.places.get(key)
     if (place !== undefined) this.link(place.before, place.behind)
     return this.places.delete(key)
   }
 
-  /** The first items, at most `count`. */
+  /** Returns up to `count` items from the front without removing them. */
   upTo(count: number): T[] {
     const first: T[] = []
     for (const [, item] of this) {
@@ -52,14 +56,14 @@ export class LinkedQueue<Key, T> {
     return first
   }
 
-  /** All items in their order. The present one may be removed meanwhile. */
+  /** Iterates from front to back. The current item may be removed during iteration. */
   *[Symbol.iterator](): Generator<readonly [Key, T], void, undefined> {
     let key = this.head
     for (let place; key !== undefined && (place = this.places.get(key)); key = place.behind)
       yield [key, place.item]
   }
 
-  /** Makes two places neighbours; undefined stands for an end of the queue. */
+  /** Links two nodes as neighbours. Undefined stands for the front or back of the queue. */
   private link(before: Key | undefined, behind: Key | undefined): void {
     const [left, right] = [this.places.get(before), this.places.get(behind)]
     if (left === undefined) this.head = behind

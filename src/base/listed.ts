@@ -1,7 +1,7 @@
-/** Names in a sentence: `n2, n3 and n10`. */
+/** Formats names for use in a sentence: `n2, n3 and n10`. */
 import { natural } from './natural.js'
 
-/** Most names that are written out; further ones are counted. */
+/** Names beyond this limit are summarized as "N others". */
 const MOST = 6
 
 export function listed(names: readonly string[], last: 'and' | 'or' = 'and'): string {

@@ -1,72 +1,91 @@
 /**
- * The interface of the protocol's state machines. A machine is given each input with the time, and returns effects,
- * such as messages to send. It has no sockets, timers, clock or log of its own, so that the agent and the simulator run
- * the same code.
+ * The interface of the protocol state machines. A machine receives each input together with the
+ * current time and returns effects, such as messages to send. It has no sockets, timers, clock or
+ * log, so the agent and the simulator run the same code.
  */
 
-/** Milliseconds of a monotonic clock, with fractions down to a microsecond. Its zero is at any time. */
+/** Milliseconds on a monotonic clock, with microsecond resolution and an arbitrary origin. */
 export type Millis = number
 
-/** Later than any time: there is no deadline. */
+/** A deadline that never expires. */
 export const NEVER: Millis = Number.POSITIVE_INFINITY
 
-/** HOST:PORT with a numeric host, such as `127.0.0.1:7946` or `[::1]:7946`. Machines are never given names. */
+/**
+ * HOST:PORT with a numeric host, such as `127.0.0.1:7946` or `[::1]:7946`. State machines never see
+ * DNS names.
+ */
 export type Address = string
 
-/** The number of a `persist` effect, which the answer `stored` repeats. */
+/** Identifies a `persist` effect. The host passes it back to `stored` when the write completes. */
 export type Ticket = number
 
-/** How a message came: as a UDP datagram, or over a TCP connection. */
+/** The transport that delivered a message: a UDP datagram or a TCP stream. */
 export type Channel = 'datagram' | 'stream'
 
 /**
- * Why a stream ended. `refused`: no process listens at the address; the refusal also proves that the network works.
- * `ended`: the other host closed a held stream, as it does when the process ends. `lost`: anything else.
+ * Why a stream closed.
+ * - `refused`: no process listens at the address, which also proves that the network works.
+ * - `ended`: the peer closed a held stream, as happens when its process exits.
+ * - `lost`: any other reason.
  */
 export type Ending = 'refused' | 'lost' | 'ended'
 
 /**
- * Whether a stream is held open, so that its end shows the end of the other process. `own`: opens a stream that is only
- * for this. `kept`: the message is an answer, and the other node may hold the stream that it opened.
+ * Keeps a stream open so that its closing reveals the exit of the peer process.
+ * - `own`: open a dedicated stream for this purpose.
+ * - `kept`: the message is a reply, and the peer may keep the stream that it opened.
  */
 export type Hold = 'own' | 'kept'
 
-/** A held stream without messages for so long may be closed. */
+/** A held stream may be closed after being idle for this long. */
 export const HELD: Millis = 300_000
 
-/** What the host of a machine is to do. */
+/** An action that a state machine requests from its host. */
 export type Effect<Event> =
-  /** Sends a datagram, which may be lost, repeated or overtaken. */
+  /** Sends a datagram, which may be lost, duplicated or reordered. */
   | { readonly kind: 'send'; readonly to: Address; readonly bytes: Uint8Array }
-  /** Sends a frame over the stream with this address, or opens one. Where that fails, `closed` is called. */
+  /**
+   * Sends a frame on the stream to this address, opening it if necessary. On failure the host calls
+   * `closed`.
+   */
   | {
       readonly kind: 'stream'
       readonly to: Address
       readonly bytes: Uint8Array
       readonly hold?: Hold
     }
-  /** Writes a key to the disk, or deletes it with null, in the order of tickets. Other effects do not wait for it. */
+  /**
+   * Writes a key to disk, or deletes it if `bytes` is null. Writes are applied in ticket order.
+   * Other effects do not wait for them.
+   */
   | {
       readonly kind: 'persist'
       readonly ticket: Ticket
       readonly key: string
       readonly bytes: Uint8Array | null
     }
-  /** Tells applications, metrics, logs and traces what happened. */
+  /** Emits an event to applications, metrics, logs and traces. */
   | { readonly kind: 'event'; readonly event: Event }
 
 /**
- * A deterministic state machine: the same seed and the same inputs at the same times give the same effects. `now` must
- * never decrease. The host performs the effects in order, and some may fail without an answer.
+ * A deterministic state machine: the same seed and the same inputs at the same times produce the
+ * same effects. `now` must never decrease. The host performs effects in order, and some may fail
+ * silently.
  */
 export interface Machine<Command, Event> {
   receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): readonly Effect<Event>[]
   command(command: Command, now: Millis): readonly Effect<Event>[]
-  /** Answers a `persist`. Messages that promise this state may only be sent once it is stored. */
+  /**
+   * Reports the result of a `persist` effect. Messages that depend on the persisted state must not
+   * be sent before this call.
+   */
   stored(ticket: Ticket, ok: boolean, now: Millis): readonly Effect<Event>[]
-  /** A stream ended, and frames that were not sent yet are lost. */
+  /** Reports that a stream closed. Frames that were still queued on it are lost. */
   closed(peer: Address, why: Ending, now: Millis): readonly Effect<Event>[]
   wake(now: Millis): readonly Effect<Event>[]
-  /** The earliest deadline of the machine. The host calls `wake` then; earlier or later does no harm. */
+  /**
+   * The machine's earliest deadline, at which the host calls `wake`. Calling earlier or later is
+   * safe.
+   */
   readonly wakeAt: Millis
 }

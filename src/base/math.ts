@@ -8,8 +8,8 @@ const LN2 = 0.6931471805599453
 const LN10 = 2.302585092994046
 
 /**
- * The natural logarithm of x > 0, with a relative error below 4e-15. It splits x into m * 2^k, and takes the series of
- * atanh((m-1)/(m+1)).
+ * The natural logarithm of x > 0, with a relative error below 4e-15. Splits x into m * 2^k and sums
+ * the series for atanh((m-1)/(m+1)).
  */
 export function ln(x: number): number {
   assert(x > 0 && Number.isFinite(x), 'ln(x) needs x > 0')
@@ -35,7 +35,7 @@ export function log10(x: number): number {
 }
 
 /**
- * e to the power x for |x| <= 700, with a relative error below 1e-13. It reduces x to |r| <= ln2/2, and takes the
+ * e^x for |x| <= 700, with a relative error below 1e-13. Reduces x to |r| <= ln2/2 and sums the
  * Taylor series.
  */
 export function exp(x: number): number {

@@ -1,6 +1,6 @@
 /**
- * Compares names by the numbers in them: n2 comes before n10, and 10.0.0.9 before 10.0.0.10. Unlike `localeCompare`, it
- * does not depend on the machine's language.
+ * Compares strings in natural order: n2 sorts before n10, and 10.0.0.9 before 10.0.0.10. Unlike
+ * `localeCompare`, the result does not depend on the locale.
  */
 
 export function natural(a: string, b: string): number {

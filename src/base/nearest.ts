@@ -1,9 +1,8 @@
-/**
- * Finds the name that somebody probably meant to type, by edit distance (Levenshtein 1966).
- */
+/** Suggests a correction for a mistyped name, using edit distance (Levenshtein 1966). */
 
 /**
- * The nearest of `names`; undefined when more than about a third of the letters would have to change.
+ * Returns the closest of `names`, or undefined if more than about a third of the characters would
+ * have to change.
  */
 export function nearest(given: string, names: readonly string[]): string | undefined {
   let best: string | undefined

@@ -1,7 +1,8 @@
 /**
- * What is under way on one connection to another node: questions, each with a deadline of its own, and streams. No call
- * ends for the sake of another. If a question gets no answer in time, and nothing else came meanwhile either, the connection
- * may be dead: further questions then take another one, and it closes once the last call on it is over.
+ * Tracks the requests and streams in flight on one RPC connection. Each request has its own
+ * deadline, and its timeout never aborts another call. If a request times out and nothing at all
+ * was received since it started, the connection may be dead. It is then retired: new requests use
+ * another connection, and this one closes after its last call finishes.
  */
 import { NEVER, type Millis } from './machine.js'
 import type { RpcError } from './rpc.js'
@@ -9,31 +10,34 @@ import type { ServiceClock } from './timers.js'
 
 export interface OpenCall {
   fail(error: RpcError): void
-  /** When it is over without an answer; absent: never. */
+  /** When the call times out. Absent if it has no timeout. */
   readonly until?: Millis
   late?(): void
-  /** What `received` was when it began. */
+  /** The connection's receive counter when the call started. */
   before?: number
 }
 
-/** What has a connection, and decides about it. */
+/** Callbacks to the object that manages the connection. */
 export interface CallOwner {
-  /** Grows with all that comes over the connection. */
+  /** A counter that increases whenever data arrives on the connection. */
   received(): number
-  /** A question got no answer in time, and nothing else came meanwhile. The owner calls `retire`. */
+  /**
+   * Called if a request timed out and nothing was received since it started. The owner should call
+   * `retire`.
+   */
   silent(): void
-  /** A connection that was retired is idle. */
+  /** Called when a retired connection has no calls left. */
   idle(): void
 }
 
 export class OpenCalls<Call extends OpenCall> {
   private readonly clock: Pick<ServiceClock, 'now' | 'after'>
   private readonly owner: CallOwner
-  /** The calls by number; bounded by the callers that wait for them. */
+  /** Calls by ID; bounded by the number of waiting callers. */
   private readonly calls = new Map<number, Call>()
   private isRetiring = false
   private disarm = (): void => undefined
-  /** The deadline that the timer rings for. */
+  /** The deadline for which the timer is set. */
   private armedFor: Millis = NEVER
 
   constructor(clock: Pick<ServiceClock, 'now' | 'after'>, owner: CallOwner) {
@@ -60,13 +64,16 @@ export class OpenCalls<Call extends OpenCall> {
     if (this.isRetiring) this.retire()
   }
 
-  /** No further call begins here: it closes when nothing is under way any more. */
+  /**
+   * Marks the connection for closing once all calls in flight have finished. The owner must not
+   * start new calls on it.
+   */
   retire(): void {
     this.isRetiring = true
     if (this.calls.size === 0) this.owner.idle()
   }
 
-  /** The connection has ended. */
+  /** Fails every pending call. Used when the connection closes. */
   failAll(error: RpcError): void {
     const calls = [...this.calls.values()]
     this.calls.clear()
@@ -74,7 +81,10 @@ export class OpenCalls<Call extends OpenCall> {
     for (const call of calls) call.fail(error)
   }
 
-  /** One timer for all questions, for nearly all are answered long before: it rings for the earliest. */
+  /**
+   * Sets a single timer for the earliest deadline. Almost all requests complete long before theirs,
+   * so a timer per request would be wasteful.
+   */
   private arm(until: Millis): void {
     if (until >= this.armedFor) return
     this.disarm()

@@ -1,7 +1,10 @@
-/** Binary search in what is in order. */
+/** Binary search in sorted arrays. */
 import { at } from './assert.js'
 
-/** How many items come first. @param isFirst true for these, and false for all behind them */
+/**
+ * Returns the number of leading items that satisfy the predicate.
+ * @param isFirst must be true for a prefix of the array and false for the rest
+ */
 export function countFirst<T>(items: readonly T[], isFirst: (item: T) => boolean): number {
   let [low, high] = [0, items.length]
   while (low < high) {

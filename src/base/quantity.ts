@@ -1,6 +1,6 @@
-/** Sizes and durations as text for people. */
+/** Human-readable formatting of sizes and durations. */
 
-/** `1.5 GiB` */
+/** Formats a size with binary units, such as `1.5 GiB`. */
 export function formatBytes(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   let value = bytes
@@ -12,7 +12,10 @@ export function formatBytes(bytes: number): string {
   return `${value.toFixed(unit === 0 || value >= 100 ? 0 : 1)} ${units[unit] ?? ''}`
 }
 
-/** `2 h 5 min`, `40 s`; `0 s` also below 0, as a span is that began by a clock ahead of this one. */
+/**
+ * Formats a duration, such as `2 h 5 min` or `40 s`. Negative durations, which clock skew can
+ * cause, become `0 s`.
+ */
 export function formatSeconds(seconds: number): string {
   const whole = Math.max(0, Math.ceil(seconds))
   const hours = Math.floor(whole / 3600)

@@ -1,13 +1,13 @@
 /**
- * Random numbers from a seed, by the generator sfc32 of Doty-Humphrey's PractRand. Each purpose has a generator of its
- * own, so that one more draw in one place does not change the draws in all others.
+ * Seeded pseudorandom numbers, using sfc32 from Doty-Humphrey's PractRand. Each purpose forks its
+ * own generator, so that an extra draw in one component does not change the numbers of the others.
  */
 import { assert, at } from './assert.js'
 
-/** The first numbers are dropped, because they are alike for similar seeds. */
+/** The first outputs are discarded because they are correlated for similar seeds. */
 const WARM_UP = 12
 
-/** Random numbers from a seed: the same seed gives the same numbers everywhere. */
+/** A deterministic generator: the same seed produces the same sequence on every platform. */
 export class Random {
   private readonly seed: number
   private a: number
@@ -23,14 +23,17 @@ export class Random {
     for (let i = 0; i < WARM_UP; i++) this.bits()
   }
 
-  /** @param seed any integer; only its low 53 bits count */
+  /** @param seed any integer; only the low 53 bits are used */
   static from(seed: number): Random {
     const low = seed >>> 0
     const high = Math.floor(seed / 4294967296) >>> 0
     return new Random(scramble(low, high), low, high, 0x9e3779b9)
   }
 
-  /** A generator for one purpose. Its numbers do not depend on how many this one has drawn. */
+  /**
+   * Derives an independent generator for one purpose. Its sequence does not depend on how many
+   * numbers the parent has drawn.
+   */
   fork(purpose: string): Random {
     let hash = this.seed
     for (let i = 0; i < purpose.length; i++) hash = scramble(hash, purpose.charCodeAt(i))
@@ -87,8 +90,8 @@ export class Random {
 }
 
 /**
- * Mixes two 32-bit integers into one; every input bit reaches every output bit (the finaliser of
- * MurmurHash3, twice).
+ * Hashes two 32-bit integers into one, with full avalanche (the MurmurHash3 finalizer, applied
+ * twice).
  */
 export function scramble(a: number, b: number): number {
   let h = Math.imul(a ^ Math.imul(b, 0xcc9e2d51), 0x85ebca6b)

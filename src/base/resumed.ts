@@ -1,15 +1,18 @@
-/** A stream that survives broken connections: it is opened again after the last piece that was taken. */
+/**
+ * A stream that survives broken connections by reopening after the last chunk that the consumer
+ * received.
+ */
 import type { Millis } from './machine.js'
 import { RpcError, type Piece } from './rpc.js'
 import type { WorkerClock } from './timers.js'
 
-/** The first and the longest wait between two attempts. */
+/** Bounds of the exponential backoff between attempts. */
 const FIRST_WAIT: Millis = 20
 const LONGEST_WAIT: Millis = 1000
 
 /**
- * @param open begins a stream after a position
- * @param timeout the longest time without a piece, after which the error is thrown
+ * @param open opens the stream after the given position
+ * @param timeout connection errors are rethrown once no chunk has arrived for this long
  */
 export async function* resumed(
   open: (from: Uint8Array) => AsyncIterable<Piece>,

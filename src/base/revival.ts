@@ -1,13 +1,14 @@
 /**
- * Reads a snapshot: makes new objects of the same classes with the same references, without calling constructors. It
- * does not throw at bad input, because the bytes may come from a file.
+ * Deserializes a snapshot into an object graph with the original classes and shared references,
+ * without calling constructors. Malformed input does not throw, because the bytes may come from a
+ * file.
  */
 import { Reader } from './bytes.js'
 import { DEPTH_MAX, TAG, VIEWS, type Classes } from './snapshot.js'
 
 export type Revived =
   | { readonly kind: 'revived'; readonly root: unknown }
-  /** The bytes are not a complete snapshot, or have a class that was not given. */
+  /** The snapshot is truncated or malformed, or names a class that the caller did not supply. */
   | { readonly kind: 'unreadable' }
 
 export function revive(bytes: Uint8Array, classes: Classes = {}): Revived {
@@ -22,19 +23,19 @@ interface Shape {
 }
 
 /**
- * The longest name of a class that is accepted; the source has none so long. The names of keys are data, and as long as
- * the bytes allow.
+ * Far longer than any class name in the source. Property names are data, and are limited only by
+ * the input size.
  */
 const WORD_MAX = 4096
 
 class Growth {
   private readonly from: Reader
   private readonly classes: Classes
-  /** In the order of their writing; bounded by the bytes read. */
+  /** Targets of back-references, in the order written; bounded by the input size. */
   private readonly objects: object[] = []
-  /** Bounded likewise. */
+  /** Strings read so far, for back-references; bounded by the input size. */
   private readonly texts: string[] = []
-  /** Bounded likewise. */
+  /** Object shapes read so far; bounded by the input size. */
   private readonly shapes: Shape[] = []
 
   constructor(from: Reader, classes: Classes) {
@@ -124,7 +125,7 @@ class Growth {
 
   private numbers(): unknown {
     const View = VIEWS[this.from.u8()]
-    // A copy, whose buffer the typed array then uses.
+    // Copy the bytes so that the typed array gets a buffer of its own.
     const { buffer } = Uint8Array.from(this.from.blob(this.from.left))
     if (View === undefined || buffer.byteLength % View.BYTES_PER_ELEMENT > 0) return this.fail()
     const view = new View(buffer)
@@ -141,7 +142,7 @@ class Growth {
     for (const key of shape.keys) {
       if (this.from.failed) break
       const value = this.value(depth + 1)
-      // An assignment to a key such as __proto__ would do something else.
+      // Plain assignment would invoke a setter for keys such as `__proto__`.
       Object.defineProperty(made, key, {
         value,
         writable: true,
@@ -182,8 +183,8 @@ class Growth {
   }
 
   /**
-   * A number of items. Each takes at least a byte, so a number above the bytes left is refused before memory is
-   * allocated.
+   * Reads an item count. Each item takes at least one byte, so a count above the remaining input is
+   * rejected before any memory is allocated.
    */
   private count(): number {
     const count = this.from.varint()

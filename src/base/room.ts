@@ -1,13 +1,13 @@
 /**
- * Bounds how many bytes of work are under way at a time. Work that finds no room waits for its turn, first
- * come, first served. Work that has waited too long is refused, and so is work that comes when too much waits.
+ * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
+ * caller is rejected if it waits too long or if the queue is full.
  */
 import type { Millis } from './machine.js'
 import type { After } from './timers.js'
 
-/** Longest that work waits: as long as an operation lasts where its client says nothing else. */
+/** Matches the default timeout of a client operation. */
 const PATIENCE: Millis = 2000
-/** Bytes of work that may wait, as a multiple of the room. */
+/** Maximum queued bytes, as a multiple of the capacity. */
 const QUEUE = 4
 
 interface Waiting {
@@ -19,9 +19,9 @@ export class Room {
   private readonly size: number
   private readonly patience: Millis
   private readonly after: After
-  /** Bytes of the work that is under way. */
+  /** Bytes currently acquired. */
   private taken = 0
-  /** In order of arrival; bounded: QUEUE. */
+  /** In arrival order; bounded by `QUEUE`. */
   private readonly waiting = new Set<Waiting>()
   private waitingBytes = 0
 
@@ -31,7 +31,10 @@ export class Room {
     this.after = after
   }
 
-  /** @returns undefined where the work was not done */
+  /**
+   * Acquires the bytes, runs the work and releases them.
+   * @returns undefined if the bytes could not be acquired
+   */
   async within<T>(bytes: number, work: () => Promise<T>): Promise<T | undefined> {
     if (!this.admits(bytes) && !(await this.enter(bytes))) return undefined
     try {
@@ -41,20 +44,27 @@ export class Room {
     }
   }
 
-  /** Ends work that `enter` let in with as many bytes. */
+  /** Releases previously acquired bytes. */
   leave(bytes: number): void {
     this.taken -= bytes
     this.admit()
   }
 
-  /** @returns whether there is room at once; then `leave` follows */
+  /**
+   * Acquires without waiting.
+   * @returns true on success, in which case the caller must call `leave`
+   */
   admits(bytes: number): boolean {
     if (this.waiting.size > 0 || this.taken + bytes > this.size) return false
     this.taken += bytes
     return true
   }
 
-  /** @returns whether there was room in time; then `leave` follows */
+  /**
+   * Waits for capacity.
+   * @returns true on success, in which case the caller must call `leave`; false on timeout or if
+   *   the queue is full
+   */
   enter(bytes: number): Promise<boolean> {
     if (this.admits(bytes)) return Promise.resolve(true)
     if (this.waitingBytes + bytes > this.size * QUEUE) return Promise.resolve(false)
@@ -70,7 +80,7 @@ export class Room {
       }
       const forget = this.after(this.patience, () => {
         waiting.answer(false)
-        // Large work that gives up may have kept smaller work behind it waiting.
+        // A large waiter that timed out may have been blocking smaller ones behind it.
         this.admit()
       })
       this.waiting.add(waiting)
@@ -87,10 +97,10 @@ export class Room {
   }
 }
 
-/** The two bounds of requests about rows. */
+/** The two memory limits for row requests. */
 export interface Rooms {
   /** Rows that are being read or written. */
   readonly work: Room
-  /** Rows that were read, and that their client has not taken yet. */
+  /** Rows that have been read but not yet consumed by the client. */
   readonly untaken: Room
 }

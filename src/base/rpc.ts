@@ -1,86 +1,97 @@
 /**
- * The transport between the data planes of nodes: questions with one answer, and streams of pieces
- * that the asker draws at its own pace. Frames arrive whole, in order and unchanged, or the call
- * rejects with an RpcError. A question may have been carried out although its answer was lost, so
- * handlers must be idempotent. `rpcContract` tests any implementation of this interface.
+ * The RPC transport between data planes: request-response calls, and streams of chunks with
+ * backpressure. Frames arrive complete, in order and unmodified, or the call rejects with an
+ * RpcError. A request may have been executed even if its response was lost, so handlers must be
+ * idempotent. `rpcContract` tests any implementation of this interface.
  */
 import type { Address, Millis } from './machine.js'
 
-/** Largest question, answer or piece, in bytes. */
+/** Maximum size of a request, response or stream chunk. */
 export const PIECE_BYTES = 1024 * 1024
 
 /**
- * Flow control: how many bytes of a stream the answering side may send ahead of the asker. The last
- * piece may go beyond it.
+ * Flow control window: how many bytes of a stream the server may send ahead of the consumer. The
+ * last chunk may exceed it.
  */
 export const CREDIT_BYTES = 2 * 1024 * 1024
 
-/** A part of a stream. */
+/** One chunk of a stream. */
 export interface Piece {
-  /** Names the end of this piece: the value of `from` when the stream is opened again after it. */
+  /** Resume position: passed as `from` to reopen the stream after this chunk. */
   readonly position: Uint8Array
   readonly bytes: Uint8Array
 }
 
-/** The answering side, which tells questions apart by the name of their method. */
+/** The server side of the RPC transport. Dispatches requests by method name. */
 export interface Service {
-  /** A rejection reaches the asker as an RpcError `refused` with the same message. */
+  /**
+   * Handles a request. A rejection reaches the caller as an RpcError of kind `refused`, with the
+   * same message.
+   */
   answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array>
   /**
-   * The transport takes the next piece only while the asker has room, and ends the iteration early
-   * when the asker leaves.
+   * Serves a stream. The transport pulls the next chunk only while the flow control window is open,
+   * and ends the iteration early if the caller cancels.
    *
-   * @param from the position of the last piece that the asker has taken, empty at the beginning
+   * @param from the position of the last chunk that the caller consumed, or empty to start from the
+   *   beginning
    */
   stream(method: string, body: Uint8Array, from: Uint8Array, by: Address): AsyncIterable<Piece>
 }
 
-/** How a request to another replica is sent. */
+/** Options for a call to another node. */
 export interface CallOptions {
-  /** The longest wait for the answer, or between two pieces. */
+  /** Maximum wait for the response, or between two chunks of a stream. */
   readonly timeout: Millis
-  /** Questions of one lane may queue behind each other; those of different lanes should not. */
+  /**
+   * Requests in the same lane may queue behind each other. Requests in different lanes should not.
+   */
   readonly lane?: string
 }
 
-/** Questions and streams between the data planes of nodes. */
+/** Requests and streams between the data planes of nodes. */
 export interface Rpc {
   /**
-   * Sets the service that answers questions; before that, and for unknown methods, they are
-   * refused.
+   * Registers the service that handles incoming calls. Calls are rejected until then, as are
+   * unknown methods.
    */
   serve(service: Service): void
   ask(to: Address, method: string, body: Uint8Array, options: CallOptions): Promise<Uint8Array>
   /**
-   * Pieces in order, each once: after a break it is opened again behind the last piece taken, until
-   * nothing came for `timeout`. Leaving the loop early ends it on the other side too.
+   * Opens a stream that yields each chunk once, in order. After a broken connection it resumes from
+   * the last consumed chunk, until nothing has arrived for `timeout`. Ending the iteration early
+   * also cancels the stream on the server.
    */
   open(to: Address, method: string, body: Uint8Array, options: CallOptions): AsyncIterable<Piece>
-  /** Ends everything that is under way. */
+  /** Closes the transport and aborts all calls in flight. */
   close(): Promise<void>
 }
 
 // ANCHOR: trouble
 /**
- * unreachable: no connection, so nothing was done. broken: the connection ended; the question may
- * have been carried out. timeout: no answer in time; likewise. foreign: the other side belongs to
- * another cluster. refused: the other side gives the reason. closed: this side has closed the
- * transport.
+ * Why a call failed.
+ * - unreachable: no connection was made, so the request was not executed.
+ * - broken: the connection closed; the request may have been executed.
+ * - timeout: no response in time; the request may have been executed.
+ * - foreign: the peer belongs to another cluster.
+ * - refused: the peer rejected the request and gave a reason.
+ * - closed: the local transport was closed.
  */
 export type RpcTrouble = 'unreachable' | 'broken' | 'timeout' | 'foreign' | 'refused' | 'closed'
 // ANCHOR_END: trouble
 
 /**
- * Codes of refusals: the other side does not know the method (another release), or keeps no rows.
+ * Rejection codes: the peer does not know the method (it runs another release), or lacks the
+ * service (it stores no rows).
  */
 export const UNKNOWN_QUESTION = 'question.unknown'
 export const UNKNOWN_SERVICE = 'service.unknown'
 
-/** Why a question to another node was not answered. */
+/** A failed call to another node. */
 export class RpcError extends Error {
   override readonly name = 'RpcError'
   readonly trouble: RpcTrouble
-  /** The code of the `Refusal` on the other side; '' without one. */
+  /** The code of the peer's `ServiceRefusal`, or '' if there is none. */
   readonly code: string
 
   constructor(trouble: RpcTrouble, message: string, cause?: unknown, code = '') {
@@ -90,7 +101,7 @@ export class RpcError extends Error {
   }
 }
 
-/** Thrown by a service to refuse a question with a code that the asker can test for. */
+/** Thrown by a service to reject a request with a code that the caller can check. */
 export class ServiceRefusal extends Error {
   readonly code: string
 
@@ -100,7 +111,7 @@ export class ServiceRefusal extends Error {
   }
 }
 
-/** What `stream` of a service throws for a method of which the service has no stream. */
+/** The error that a service throws for an unknown stream method. */
 export function unknownStream(method: string): Error {
   return new Error(`there is no stream ${method}`)
 }

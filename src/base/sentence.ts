@@ -1,4 +1,4 @@
-/** A reason as a sentence: with a full stop, unless it ends as one already, such as `did you mean autoReplace?`. */
+/** Appends a period unless the text already ends a sentence, as in `did you mean autoReplace?`. */
 export function sentence(text: string): string {
   return /[.?!]$/.test(text) ? text : `${text}.`
 }

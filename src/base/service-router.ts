@@ -1,4 +1,7 @@
-/** Shares one transport between services: the part of a method before its `/` names the service. */
+/**
+ * Multiplexes several services over one RPC transport. The method name's prefix before `/` selects
+ * the service.
+ */
 import type { Address } from './machine.js'
 import {
   ServiceRefusal,
@@ -10,10 +13,10 @@ import {
 } from './rpc.js'
 
 export class ServiceRouter implements Service {
-  /** The services by that part; bounded by the services of an agent. */
+  /** Services by prefix; bounded by the number of services in an agent. */
   private readonly services = new Map<string, Partial<Service>>()
 
-  /** @param service may lack the method that it has no use for */
+  /** @param service may omit the request handler or the stream handler */
   add(prefix: string, service: Partial<Service>): void {
     this.services.set(prefix, service)
   }

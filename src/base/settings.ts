@@ -1,6 +1,7 @@
 /**
- * Settings, each declared once with its unit, default, bounds and description. The type, the
- * validation, the flag, `--help`, the environment variable and the reference derive from that.
+ * Declarative settings. Each is declared once with its unit, default, bounds and description. The
+ * type, validation, flag, `--help` text, environment variable and reference page all derive from
+ * that declaration.
  */
 import { described } from './described.js'
 import { nearest } from './nearest.js'
@@ -13,11 +14,16 @@ interface Described {
   readonly name?: string
   /** What the setting is for, and what a higher or lower value costs; shown by `--help` and in the reference. */
   readonly why: string
-  /** Whether only the reference has it, and not `--help`. */
+  /** If set, the setting is listed in the reference but not in `--help`. */
   readonly rare?: boolean
-  /** The name of its environment variable, if another program already uses the usual name. */
+  /**
+   * Overrides the environment variable name, for cases in which other software already uses the
+   * default name.
+   */
   readonly variable?: string
-  /** Whether a value is meant for one agent: several on a machine cannot share it. */
+  /**
+   * If set, the value is specific to one agent and cannot be shared by several agents on a host.
+   */
   readonly single?: boolean
 }
 
@@ -27,18 +33,20 @@ export interface NumberSetting extends Described {
   readonly default: number
   readonly min: number
   readonly max: number
-  /** Fractions are allowed; otherwise whole numbers only. */
+  /** If set, non-integer values are allowed. */
   readonly fraction?: boolean
 }
 
 export interface TextSetting extends Described {
   readonly kind: 'text'
   readonly default: string
-  /** What a value looks like, for `--help`: HOST:PORT, FILE, NAME. */
+  /** The placeholder shown by `--help`, such as HOST:PORT, FILE or NAME. */
   readonly shape: string
-  /** Whether it names a place on the disk, where `~` is the home folder. */
+  /** If set, the value is a file system path, in which `~` means the home directory. */
   readonly path?: boolean
-  /** The problem with a value, or undefined. */
+  /**
+   * Validates a value. Returns a description of the problem, or undefined if the value is valid.
+   */
   readonly problem?: (value: string) => string | undefined
 }
 
@@ -53,19 +61,22 @@ export interface FlagSetting extends Described {
   readonly default: boolean
 }
 
-/** Several texts; on a command line and in the environment separated by commas. */
+/** A list of strings, comma-separated on the command line and in the environment. */
 export interface ListSetting extends Described {
   readonly kind: 'list'
   readonly default: readonly string[]
   readonly shape: string
-  /** What parts a text into values, where these may have commas of their own. A line break always does. */
+  /**
+   * The separator to use instead of a comma, for values that may contain commas. A line break
+   * always separates values.
+   */
   readonly between?: RegExp
   readonly problem?: (value: string) => string | undefined
 }
 
-/** One setting: its kind, default, bounds and reason. */
+/** The declaration of one setting: its kind, default, bounds and description. */
 export type Setting = NumberSetting | TextSetting | ChoiceSetting | FlagSetting | ListSetting
-/** Settings by name. */
+/** A table of setting declarations, by key. */
 export type Declarations = Readonly<Record<string, Setting>>
 
 type ValueOf<S extends Setting> = S extends NumberSetting
@@ -78,24 +89,24 @@ type ValueOf<S extends Setting> = S extends NumberSetting
         ? C
         : string
 
-/** The values that a table of declarations describes. */
+/** The value types for a table of setting declarations. */
 export type Values<D extends Declarations> = { readonly [K in keyof D]: ValueOf<D[K]> }
 
 /** The documented name of the setting with key `K`. */
 export type DocumentedName<K, S> = S extends { readonly name: infer N extends string } ? N : K
 
-/** Some of the values of a table, each under its key or its documented name. */
+/** A subset of a table's values, each under its key or its documented name. */
 export type GivenValues<D extends Declarations> = Partial<Values<D>> & {
   readonly [K in keyof D & string as DocumentedName<K, D[K]>]?: ValueOf<D[K]>
 }
 
 type Given = Readonly<Record<string, unknown>>
 
-/** What is wrong with the value of a setting. */
+/** A validation error for one setting. */
 export interface Problem {
   /** The name under which the value was given. */
   readonly setting: string
-  /** One sentence, with the valid range or the nearest name. */
+  /** The error message: one sentence that includes the valid range or the closest known name. */
   readonly says: string
 }
 
@@ -185,7 +196,8 @@ export function settleGiven(
 }
 
 /**
- * The defaults, with some of them replaced. @throws {RangeError} with all problems of the replacements
+ * Returns the defaults with the given overrides applied.
+ * @throws {RangeError} listing every invalid override
  */
 export function withDefaults<D extends Declarations>(
   declarations: D,
@@ -196,12 +208,12 @@ export function withDefaults<D extends Declarations>(
   return values
 }
 
-/** `probePeriod` is `--probe-period` on a command line. */
+/** Converts a key to its flag: `probePeriod` becomes `--probe-period`. */
 export function flagName(key: string): string {
   return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }
 
-/** `probePeriod` is `MURMUR_PROBE_PERIOD` in the environment. */
+/** Converts a key to its environment variable: `probePeriod` becomes `MURMUR_PROBE_PERIOD`. */
 export function environmentName(key: string): string {
   return `MURMUR_${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`
 }
@@ -211,7 +223,7 @@ export function variableOf(name: string, { variable }: Pick<Setting, 'variable'>
   return variable ?? environmentName(name)
 }
 
-/** The valid values in words: `100 to 60000 ms`, `one of lan, calm, wan`. */
+/** Describes the valid values, such as `100 to 60000 ms` or `one of lan, calm, wan`. */
 export function validRange(setting: Setting): string {
   switch (setting.kind) {
     case 'number':
@@ -278,7 +290,7 @@ function readList(setting: ListSetting, given: unknown): Read {
   return { value: parts }
 }
 
-/** Reads a list such as `a, b`. */
+/** Splits a list such as `a, b` into trimmed, non-empty items. */
 function textsIn(list: string, between: RegExp | string = ','): string[] {
   const parts = list.split(between).map((part) => part.trim())
   return parts.filter((part) => part !== '')
@@ -290,7 +302,10 @@ function refuse(setting: Setting, given: unknown, more = ''): Read {
   return { value: setting.default, problem }
 }
 
-/** JSON has no NaN, no bigint and no object that holds itself, and programs pass anything. */
+/**
+ * Formats an arbitrary value for an error message. JSON alone cannot represent NaN, bigints or
+ * cyclic objects.
+ */
 function quoted(given: unknown): string {
   if (typeof given === 'number') return String(given)
   if (typeof given === 'function' || typeof given === 'symbol') return described(given)

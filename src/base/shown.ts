@@ -1,12 +1,12 @@
 /**
- * Makes text from other nodes and from files safe to print. It may contain escape codes, line breaks that fake a row of
- * a table, or marks that change the direction of reading.
+ * Makes untrusted text from other nodes and from files safe to print. Such text may contain
+ * terminal escape codes, line breaks that forge a table row, or bidirectional control characters.
  */
 
-/** Control characters, marks without a width, line and paragraph separators, and lone surrogates. */
+/** Control and format characters, line and paragraph separators, and lone surrogates. */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu
 
-/** The text with invisible characters escaped, such as `\u001b`. */
+/** Replaces invisible characters with escapes such as `\u001b`. */
 export function shown(text: string): string {
   return text.replace(UNSEEN, (character) => {
     const code = character.codePointAt(0) ?? 0
@@ -14,12 +14,12 @@ export function shown(text: string): string {
   })
 }
 
-/** The first characters of a text, so many at most, and none by half: one outside of the 65,536 usual ones counts two. */
+/** Truncates text to a maximum number of UTF-16 code units without splitting a surrogate pair. */
 export function beginningOf(text: string, most: number): string {
   return text.slice(0, most).replace(/[\ud800-\udbff]$/, '')
 }
 
-/** Does the same to every text in a value, keys included. */
+/** Applies `shown` to every string in a nested value, including object keys. */
 export function allShown<T>(value: T): T
 export function allShown(value: unknown): unknown {
   if (typeof value === 'string') return shown(value)

@@ -1,68 +1,88 @@
 /**
- * The contract of a protocol of one's own in the simulator: a module for `murmur simulate --compare ./mine.mjs`. It is
- * part of the contract of our own machines (`machine.ts`): messages and time go in, effects come out.
+ * The interface for plugging a custom protocol into the simulator, as in
+ * `murmur simulate --compare ./mine.mjs`. It is a subset of the state machine interface in
+ * `machine.ts`: messages and time go in, effects come out.
  */
 import type { Address, Channel, Effect, Ending, Millis } from './machine.js'
 import type { Random } from './random.js'
 import type { Declarations } from './settings.js'
 
-/** What the module exports. */
+/** The exports of a custom protocol module. */
 export interface SimulatedProtocol {
-  /** What `--compare ./mine.mjs:KEY=VALUE` can change, each with its default and bounds. */
+  /**
+   * The settings that `--compare ./mine.mjs:KEY=VALUE` can override, with their defaults and
+   * bounds.
+   */
   readonly settings?: Declarations
-  /** Makes the machine of a node, at its first start and at each later one. */
+  /** Creates a node's state machine. Called on the first start and on every restart. */
   start(node: SimulatedNode): SimulatedMachine
 }
 
-/** What a node knows when it starts. */
+/** The configuration that a simulated node starts with. */
 export interface SimulatedNode {
   readonly name: string
   readonly address: Address
   readonly dc: string
   readonly rack: string
-  /** Other nodes to begin with, at most three. The list follows those that get another address. */
+  /** Up to three seed addresses. The list is updated when a seed's address changes. */
   readonly seeds: readonly Address[]
-  /** True of one node, which is a seed of all others: for protocols in which one founds the cluster. */
+  /**
+   * True for exactly one node, which is a seed of all others. For protocols in which one node
+   * bootstraps the cluster.
+   */
   readonly isFirst?: boolean
-  /** The other nodes that it knows to be up already; empty where nodes have to meet first. */
+  /** Other nodes that are already known to be up. Empty if the nodes must discover each other. */
   readonly members: readonly SimulatedMember[]
-  /** The only source of chance: with another one, a seed does not repeat its run. */
+  /** Must be the only source of randomness, or a seed will not reproduce its run. */
   readonly random: Random
   readonly settings: Readonly<Record<string, unknown>>
   readonly now: Millis
 }
 
-/** Another node. */
+/** Another member of the simulated cluster. */
 export interface SimulatedMember {
   readonly name: string
   readonly address: Address
 }
 
-/** The machine of a node. `now` never decreases. */
+/** The state machine of a simulated node. `now` never decreases. */
 export interface SimulatedMachine {
-  /** When to call `wake`; read after each call. `Infinity` for never. */
+  /** When the simulator should next call `wake`, or `Infinity` for never. Read after every call. */
   wakeAt: Millis
   wake(now: Millis): readonly SimulatedEffect[]
   receive(from: Address, bytes: Uint8Array, now: Millis, via: Channel): readonly SimulatedEffect[]
-  /** The node is asked to leave, and ends after what this returns. Without this method it just ends. */
+  /**
+   * Leaves the cluster gracefully. The node stops after the returned effects. Without this method
+   * it stops immediately.
+   */
   leave?(now: Millis): readonly SimulatedEffect[]
-  /** The node is asked to tell all others a fact about itself. */
+  /** Publishes a metadata entry about this node to all members. */
   publish?(key: string, value: Uint8Array, now: Millis): readonly SimulatedEffect[]
-  /** A stream has ended, or could not be opened. */
+  /** Reports that a stream closed or could not be opened. */
   closed?(peer: Address, why: Ending, now: Millis): readonly SimulatedEffect[]
 }
 
-/** `send` a datagram, `stream` bytes over TCP, or tell an `event` for the figures. */
+/**
+ * An effect of a simulated node: `send` a datagram, `stream` bytes over TCP, or emit an `event` for
+ * the statistics.
+ */
 export type SimulatedEffect = Exclude<Effect<SimulatedNews>, { kind: 'persist' }>
 
-/** What a node has found out about another one. The figures of a run are made of these. */
+/**
+ * An observation by one node about another. The statistics of a run are computed from these events.
+ */
 export interface SimulatedNews {
   /**
-   * `up`: a new or returned member. `down`: it crashed or left. `suspect` and `refuted` are only counted. `fact`: what it
-   * has published is known here.
+   * What was observed.
+   * - `up`: the member joined or came back.
+   * - `down`: the member crashed or left.
+   * - `suspect`, `refuted`: only counted.
+   * - `fact`: the member's published metadata reached this node.
    */
   readonly kind: 'up' | 'down' | 'suspect' | 'refuted' | 'fact'
   readonly member: string
-  /** Which life of it is meant, by the `now` of its start, rounded down. Without this the present one is. */
+  /**
+   * Identifies one run of the member by its start time, rounded down. Defaults to the current run.
+   */
   readonly started?: Millis
 }

@@ -1,15 +1,16 @@
 /**
- * Writes the whole state of a machine as bytes, which `revive` reads. It follows all references between objects, so
- * that new fields and classes need no code here. Shared objects stay shared, and cycles are kept. Equal states give
- * equal bytes. Functions, unknown classes and hidden properties cannot be written, and are a bug.
+ * Serializes the complete state of a state machine; `revive` reads it back. The writer follows all
+ * references, so new fields and classes need no code here. Shared references and cycles are
+ * preserved, and equal states produce equal bytes. Functions, unregistered classes and
+ * non-enumerable properties cannot be serialized and fail an assertion.
  */
 import { assert } from './assert.js'
 import { Writer } from './bytes.js'
 
-/** The classes that may occur, by the names under which they are written: `{ Random, Members }`. */
+/** The classes allowed in a snapshot, keyed by the name under which they are serialized. */
 export type Classes = Readonly<Record<string, { readonly prototype: object }>>
 
-/** The first byte of each value. */
+/** The type byte that starts each serialized value. */
 export const TAG = {
   undefined: 0,
   null: 1,
@@ -19,14 +20,14 @@ export const TAG = {
   negative: 5,
   double: 6,
   text: 7,
-  /** A text with lone surrogates, which UTF-8 cannot encode. */
+  /** A string with lone surrogates, which UTF-8 cannot encode. Written as UTF-16 code units. */
   units: 8,
-  /** The number of a text that was written before. */
+  /** A back-reference to an earlier string. */
   sameText: 9,
-  /** The number of an object that was written before. */
+  /** A back-reference to an earlier object. */
   same: 10,
   list: 11,
-  /** A hole in a list, which is not the same as undefined. */
+  /** A hole in a sparse array, which is distinct from undefined. */
   hole: 12,
   map: 13,
   set: 14,
@@ -34,21 +35,24 @@ export const TAG = {
   record: 16,
 } as const
 
-/** The typed arrays, each written as its index here. */
+/** The supported typed arrays. A type is serialized as its index in this list. */
 export const VIEWS = [
   ...[Uint8Array, Uint8ClampedArray, Int8Array, Uint16Array, Int16Array],
   ...[Uint32Array, Int32Array, Float32Array, Float64Array],
 ]
 
-/** No machine nests objects so deeply; a longer chain is a bug. */
+/** No state machine nests objects this deeply, so a longer reference chain is a bug. */
 export const DEPTH_MAX = 500
 
-/** The size of the first buffer in bytes. If the state does not fit, the next has eight times as many. */
+/** If the state does not fit, the writer retries with a buffer eight times as large. */
 const SMALLEST = 1024
-/** The largest snapshot in bytes; a larger state is a bug. */
+/** A larger state is a bug. */
 const LARGEST = 256 * 1024 * 1024
 
-/** The bytes of a state. @throws {Bug} when it has an object that cannot be written, or is too large */
+/**
+ * Serializes an object graph.
+ * @throws {Bug} if the graph is too large or contains an unsupported value
+ */
 export function snapshot(root: unknown, classes: Classes = {}): Uint8Array {
   for (let size = SMALLEST; size <= LARGEST; size *= 8) {
     const out = new Writer(size)
@@ -60,16 +64,16 @@ export function snapshot(root: unknown, classes: Classes = {}): Uint8Array {
 
 class Walk {
   private readonly out: Writer
-  /** Bounded by the classes given. */
+  /** Class names by prototype; bounded by the registered classes. */
   private readonly names = new Map<object, string>([[Object.prototype, '']])
-  /** Bounded by the objects of the graph. */
+  /** Back-reference indexes; bounded by the objects in the graph. */
   private readonly objects = new Map<object, number>()
-  /** Bounded by the texts of the graph. */
+  /** Back-reference indexes; bounded by the strings in the graph. */
   private readonly texts = new Map<string, number>()
   /** Bounded by the combinations of class and keys in the graph. */
   private readonly shapes = new Map<string, number>()
   private readonly double = new DataView(new ArrayBuffer(8))
-  /** The class and the key that are being written, for the message of a bug. */
+  /** The class and property being written, for assertion messages. */
   private name = ''
   private key = ''
 
@@ -164,8 +168,9 @@ class Walk {
   }
 
   /**
-   * Writes a typed array by its content, in the processor's byte order, which is little-endian on all common ones.
-   * Arrays that share memory become separate, so machines must not use such.
+   * Writes a typed array's contents in native byte order, which is little-endian on all common
+   * CPUs. Arrays that share a buffer are restored as separate copies, so state machines must not
+   * rely on such aliasing.
    */
   private numbers(view: ArrayBufferView): void {
     const kind = VIEWS.findIndex(({ name }) => name === Reflect.get(view, Symbol.toStringTag))
@@ -175,7 +180,10 @@ class Walk {
     this.out.blob(new Uint8Array(view.buffer, view.byteOffset, view.byteLength))
   }
 
-  /** Writes the class and the keys of an object, or their number if they were written before, then the values. */
+  /**
+   * Writes an object's shape (class and keys, or a back-reference to them), followed by its
+   * property values.
+   */
   private record(value: object, depth: number): void {
     const prototype = Reflect.getPrototypeOf(value)
     const name = prototype === null ? undefined : this.names.get(prototype)
@@ -205,7 +213,7 @@ class Walk {
     for (const key of keys) this.out.text(key)
   }
 
-  /** Refuses subclasses of lists, maps and sets, which may have further fields. */
+  /** Rejects subclasses of Array, Map and Set, whose extra fields would be lost. */
   private ordinary(value: object, prototype: object): void {
     const is = Reflect.getPrototypeOf(value) === prototype
     assert(is, `the class ${nameOf(value)} is no ordinary collection`)

@@ -1,4 +1,7 @@
-/** Steps of advice as JSON for gossip. An agent shows steps that it does not know as text. */
+/**
+ * JSON encoding of advice steps for gossip. An agent shows steps that it cannot decode as plain
+ * text.
+ */
 import { CASES, withoutParts, type AdvisedStep } from './advice.js'
 import { parsedJson } from './json.js'
 
@@ -7,7 +10,7 @@ export function stepsText(steps: readonly AdvisedStep[]): string {
   return JSON.stringify(steps.map(withoutParts))
 }
 
-/** @returns undefined for anything else than steps that this program knows */
+/** @returns undefined unless the text is a JSON array of steps that this version understands */
 export function readSteps(text: string): readonly AdvisedStep[] | undefined {
   const found = parsedJson(text)
   return Array.isArray(found) && found.every(isStep) ? found : undefined
@@ -17,7 +20,7 @@ type ActionKind = AdvisedStep['do']
 type Field = AdvisedStep extends infer S ? (S extends unknown ? keyof S : never) : never
 type Needed<S> = { [F in keyof S]-?: object extends Pick<S, F> ? never : F }[keyof S]
 
-/** What each kind of step cannot be without. */
+/** The required fields of each kind of step. */
 const NEEDED: {
   readonly [D in ActionKind]: Readonly<
     Record<Exclude<Needed<Extract<AdvisedStep, { do: D }>>, 'do'>, true>

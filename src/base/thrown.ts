@@ -1,14 +1,14 @@
-/** What an error says, whoever has thrown it. */
+/** Extracts codes and messages from arbitrary thrown values. */
 
 /**
- * The codes of a system or library error (EADDRINUSE, LEVEL_LOCKED): its own and its causes',
- * outermost first.
+ * Returns the codes (such as EADDRINUSE or LEVEL_LOCKED) of an error and its causes, outermost
+ * first.
  */
 export function errorCodes(error: unknown): readonly string[] {
   return chain(error).flatMap(({ code }) => (typeof code === 'string' ? [code] : []))
 }
 
-/** The words of whatever was thrown: those of its innermost cause that has some. */
+/** Returns the message of the innermost cause that has one. */
 export function errorText(error: unknown): string {
   const words = chain(error).flatMap(({ message }) =>
     typeof message === 'string' && message !== '' ? [message] : [],
@@ -22,9 +22,9 @@ interface ErrorLike {
 }
 
 /**
- * An error and its causes, at most four. Judged by shape: native parts throw errors of another
- * realm. Of several errors in one the first counts as its cause: Node tries each address of a host,
- * and puts what went wrong into an error without words.
+ * Returns an error and its causes, at most four in total. Errors are duck-typed, because native
+ * modules throw errors from another realm. The first entry of an AggregateError counts as its
+ * cause: Node tries every address of a host and wraps the failures in an error without a message.
  */
 function chain(error: unknown): readonly ErrorLike[] {
   const links: ErrorLike[] = []

@@ -1,16 +1,20 @@
 /**
- * The clock and the timers of work that waits, such as requests, copies and repair. In an agent they are those of the
- * machine, in the simulator virtual ones. Such work uses no other clock, so that a seed always gives the same run.
+ * Clock and timer interfaces for asynchronous work such as requests, streaming and repair. An agent
+ * supplies real time and the simulator virtual time. Such work must use no other clock, so that a
+ * seed always reproduces the same run.
  */
 import { type Millis, NEVER } from './machine.js'
 
-/** Calls a function once after a span, at the earliest when the present turn is over. @returns takes that back */
+/**
+ * Schedules a callback to run once after a delay, never synchronously.
+ * @returns a function that cancels the timer
+ */
 export type After = (span: Millis, act: () => void) => () => void
 
-/** Ends work that is under way. */
+/** A cancellation signal for asynchronous work. */
 export class Stop {
   private over = false
-  /** Bounded by the work that sleeps. */
+  /** Bounded by the number of waiting tasks. */
   private readonly sleepers = new Set<() => void>()
 
   get isOver(): boolean {
@@ -23,7 +27,10 @@ export class Stop {
     this.sleepers.clear()
   }
 
-  /** Calls a function at the end, or at once after it. @returns takes that back */
+  /**
+   * Registers a listener for the signal, or calls it immediately if already stopped.
+   * @returns a function that removes the listener
+   */
   onEnd(wake: () => void): () => void {
     if (this.over) wake()
     else this.sleepers.add(wake)
@@ -34,16 +41,16 @@ export class Stop {
 export interface WorkerClock {
   /** Monotonic time. */
   now(): Millis
-  /** Resolves after a span, or when the work is to end. */
+  /** Resolves after the delay, or earlier if `stop` is signalled. */
   sleep(span: Millis, stop?: Stop): Promise<unknown>
 }
 
-/** The same with timers that can be taken back. */
+/** A clock that also provides cancellable timers. */
 export interface ServiceClock extends WorkerClock {
   readonly after: After
 }
 
-/** The value of a promise, or undefined when it takes longer than `millis`. */
+/** Resolves to the promise's value, or to undefined if the promise takes longer than `millis`. */
 export async function inTime<T>(
   promise: Promise<T>,
   millis: Millis,
@@ -60,16 +67,16 @@ export async function inTime<T>(
   }
 }
 
-/** Factor by which the waits grow once a question was asked in vain for a while. */
+/** Factor by which the retry interval grows once a request has gone unanswered for a while. */
 export const SLOWER = 10
 
-/** The timer of a question that is repeated until somebody answers. */
+/** The timer for a request that is resent until a response arrives. */
 export class Asking {
-  /** When the next question is due; NEVER while there is none. */
+  /** When the next retry is due, or NEVER if no request is pending. */
   wakeAt: Millis
   private readonly patience: Millis
 
-  /** @param patience how long an answer may take */
+  /** @param patience how long to wait for a response before retrying */
   constructor(patience: Millis, wakeAt: Millis = NEVER) {
     this.patience = patience
     this.wakeAt = wakeAt
@@ -79,12 +86,18 @@ export class Asking {
     return now >= this.wakeAt
   }
 
-  /** After a question: the next is due when the answer is late. @param times factor on the wait */
+  /**
+   * Restarts the timer after sending a request.
+   * @param times multiplier for the timeout
+   */
   wait(now: Millis, times = 1): void {
     this.wakeAt = now + this.patience * times
   }
 
-  /** After one more question while others are unanswered: the timer may become earlier, never later. */
+  /**
+   * Call after sending a request while others are still pending. May bring the deadline forward,
+   * but never postpones it.
+   */
   also(now: Millis): void {
     this.wakeAt = Math.min(this.wakeAt, now + this.patience)
   }

@@ -1,6 +1,7 @@
 /**
- * Encodes and decodes UTF-8 for deterministic code, which uses no API of a platform, such as TextEncoder. Malformed
- * bytes are refused and not replaced, so that all nodes read the same text.
+ * UTF-8 encoding and decoding for deterministic code, which must not use platform APIs such as
+ * TextEncoder. Malformed input is rejected instead of replaced, so that all nodes decode the same
+ * text.
  */
 
 export function utf8Length(text: string): number {
@@ -18,8 +19,8 @@ export function utf8Length(text: string): number {
 }
 
 /**
- * Writes at `offset`, where there is room for `utf8Length(text)` bytes. A lone surrogate becomes
- * U+FFFD.
+ * Encodes text at `offset`. The buffer must have space for `utf8Length(text)` bytes. A lone
+ * surrogate becomes U+FFFD.
  */
 export function writeUtf8(text: string, into: Uint8Array, offset: number): void {
   let end = offset
@@ -41,14 +42,18 @@ export function encodeUtf8(text: string): Uint8Array {
   return bytes
 }
 
-/** So many bytes are decoded at once if all are ASCII, which is much faster than letter by letter. */
+/**
+ * ASCII runs of this length are decoded in one call, which is much faster than one character at a
+ * time.
+ */
 const RUN = 1024
 
-/** The text, or undefined when the bytes are not well-formed UTF-8. */
+/** Decodes UTF-8, or returns undefined if the bytes are malformed. */
 export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string | undefined {
   let text = ''
   for (let i = from, tried = from; i < to;) {
-    // No byte is in two runs: else a run would be tried at each letter before one that is not ASCII.
+    // Test each byte for the fast path only once. Otherwise every character before a non-ASCII one
+    // would rescan a run.
     if (i >= tried && to - i >= RUN) {
       tried = i + RUN
       const run = bytes.subarray(i, tried)
@@ -70,7 +75,10 @@ export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string
   return text
 }
 
-/** The least code point that needs so many bytes: a lower one is overlong, and refused. */
+/**
+ * The lowest code point for each encoded length. A lower one is an overlong encoding and is
+ * rejected.
+ */
 const SMALLEST = [0, 0, 0x80, 0x800, 0x10000] as const
 
 function readPoint(bytes: Uint8Array, from: number, size: number, to: number): number | undefined {

@@ -1,4 +1,4 @@
-/** `murmur access`: the tokens with which people and programs use the API of agents. */
+/** Defines `murmur access`, which manages the tokens that authenticate API requests. */
 import type { Command } from 'commander'
 import type { CommandContext } from './command-context.js'
 

@@ -1,4 +1,4 @@
-/** `murmur agent --check`: what the agent would do with these settings, and nothing done. */
+/** Implements `murmur agent --check`: prints the effective settings without starting the agent. */
 import { resolve } from 'node:path'
 import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.js'
@@ -14,7 +14,9 @@ import { isUnplaced } from '../agent/joining/neighbours.js'
 import { hasWayIn, wayInOf } from '../agent/joining/way-in.js'
 import { joinAddress } from '../base/address.js'
 
-/** Said where the agent chooses its place itself, see `neighbours.ts`. */
+/**
+ * Shown if the agent would choose its ports and data directory automatically (see `neighbours.ts`).
+ */
 const ELSEWHERE =
   'If another agent is running on this host, this one uses the next free ports and, ' +
   'unless --data-dir is set, another data directory.'
@@ -23,7 +25,10 @@ const LEFT =
   'The node in this data directory has permanently left the ring. To join as a new node, ' +
   'use an empty directory.'
 
-/** The lines that `--check` prints. @throws {OperatorError} where a host has no address */
+/**
+ * Returns the output lines of `--check`.
+ * @throws {OperatorError} if a hostname cannot be resolved
+ */
 export async function checkLines(
   given: Configuration,
   warnings: readonly string[],
@@ -60,8 +65,8 @@ export async function checkLines(
 }
 
 /**
- * The configuration with what a join code adds to it. The file of the code may be on the agent's host
- * only; then a note says what is not known here.
+ * Merges the settings from the join token into the configuration. The token file may exist only on
+ * the agent's host, so an unreadable file adds a note instead of failing.
  */
 async function withJoinCode(given: Configuration, notes: string[]): Promise<Configuration> {
   try {
@@ -76,7 +81,7 @@ async function withJoinCode(given: Configuration, notes: string[]): Promise<Conf
   }
 }
 
-/** The address of the API, as `--api` of other commands takes it. */
+/** Formats the API address in the form that the `--api` flag of other commands accepts. */
 function apiText({ api, apiCert }: Configuration): string {
   if (api === 'off') return 'none'
   return apiCert === '' || /^(unix|https):/.test(api) ? api : `https://${api}`

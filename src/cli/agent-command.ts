@@ -1,6 +1,7 @@
 /**
- * `murmur agent`: its flags are made from the declarations of the settings. Commander does not check
- * their values; `agent/configuration/configuration.ts` does, for flags, variables and files alike.
+ * Defines `murmur agent`, with flags generated from the setting declarations. Commander does not
+ * validate their values: `agent/configuration/configuration.ts` validates flags, environment
+ * variables and files alike.
  */
 import type { Command } from 'commander'
 import { CommanderError, Option } from 'commander'
@@ -26,7 +27,7 @@ Examples:
 
 type Start = (flags: Record<string, unknown>, context: CommandContext) => Promise<void>
 
-/** Imports the agent when it is started: the other commands do not need it. */
+/** Loads the agent lazily, because the other commands do not need it. */
 const importAndStart: Start = async (flags, context) => {
   const { startAgent } = await import('./agent-start.js')
   await startAgent(flags, context)

@@ -1,6 +1,7 @@
 /**
- * `murmur agent` without the other commands. It is bundled by itself, in one piece with all that an
- * agent needs to start: each further file would cost a millisecond or more.
+ * Entry point for `murmur agent` without the other commands. It is bundled into a single file with
+ * everything an agent needs to start, because each additional file costs a millisecond or more at
+ * startup.
  */
 import { agentCommand } from './agent-command.js'
 import { startAgent } from './agent-start.js'
@@ -8,13 +9,20 @@ import { bareProgram } from './bare-program.js'
 import { exitCodeOf } from './ending.js'
 import { ownContext } from './command-context.js'
 
-/** How long what an engine, or the `--program` of an agent that has failed, has left open may keep the process alive. */
+/**
+ * How long handles left open by a storage engine, or by the `--program` of a failed agent, may keep
+ * the process alive.
+ */
 const LINGER_MS = 10_000
 
-/** @param args what follows the program's name @returns the exit code */
+/**
+ * @param args the command-line arguments after the executable name
+ * @returns the exit code
+ */
 export function runAgentAlone(args: readonly string[]): Promise<number> {
   const context = ownContext()
-  // After a stop that was asked for a program may finish its work: cut short, it would count as done.
+  // After a requested stop, the `--program` may finish its work. Work that was cut short would be
+  // mistaken for complete.
   let mayGoOn = false
   return exitCodeOf(() => {
     const program = bareProgram(context)
@@ -27,7 +35,10 @@ export function runAgentAlone(args: readonly string[]): Promise<number> {
   })
 }
 
-/** Its supervisor waits for the exit code. A program that listens to the signal itself decides when it ends. */
+/**
+ * Exits, because the supervisor is waiting for an exit code. An application with its own SIGTERM
+ * handler decides for itself when to exit.
+ */
 function endProcess(): void {
   if (process.listenerCount('SIGTERM') === 0) process.exit()
 }

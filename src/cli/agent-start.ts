@@ -1,4 +1,7 @@
-/** `murmur agent`: checks its flags together with the environment and the file, then runs the agent. */
+/**
+ * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
+ * agent.
+ */
 import { agentProcess } from '../agent/process/agent-process.js'
 import { loadConfiguration } from '../agent/configuration/configuration.js'
 import { readConfiguration } from '../agent/configuration/configuration-file.js'
@@ -7,10 +10,10 @@ import { CommandFailure, wrongUse } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
 /**
- * Runs an agent to its end.
+ * Runs an agent until it stops.
  *
- * @returns whether it had a `--program`, which may still be at work
- * @throws {CommandFailure} where a setting is not valid, or the agent failed
+ * @returns whether the agent had a `--program`, which may still be running
+ * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
   { check, ...flags }: Record<string, unknown>,
@@ -35,12 +38,11 @@ export async function startAgent(
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
   const exitCode = await agentProcess(loaded.configuration, process, loaded)
-  // The agent's log has said what went wrong.
+  // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
   return loaded.configuration.program !== ''
 }
 
-/** All problems at once, each on its line. */
 function complaint(problems: readonly string[]): string {
   const count = problems.length === 1 ? 'one setting is' : `${problems.length} settings are`
   const lines = problems.map((problem) => `  ${problem}`)

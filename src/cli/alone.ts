@@ -1,6 +1,6 @@
 /**
- * One process after the other: for commands that read a file, change what it says, and write it. Node has no lock of
- * the system for that, so a file beside it says who is at work.
+ * Mutual exclusion between processes for commands that read, modify and write a file. Node has no
+ * OS file lock, so a lock file next to the target identifies the owner.
  */
 import { randomUUID } from 'node:crypto'
 import { link, readFile, rename, rm, stat, utimes } from 'node:fs/promises'
@@ -9,28 +9,35 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCodes } from '../base/thrown.js'
 import { makeFile } from './text.js'
 
-/** Between two looks at whether the other process is done. */
 const PAUSE_MS = 25
 /**
- * After so long without a sign the process that made the lock file is taken to be gone: another host cannot know, and on this
- * one another process may have got its number since, as after a power failure.
+ * A lock file without a heartbeat for this long is stale. The PID check alone is not enough: the
+ * owner may be on another host, or its PID may have been reused, for example after a power failure.
  */
 const OLD_MS = 60_000
-/** Between two signs. */
+/** How often the owner updates the modification time of the lock file. */
 const SIGN_MS = 10_000
 
-/** Tells this process from an earlier one with its number: in a container that is started again, that is the usual case. */
+/**
+ * Distinguishes this process from an earlier one with the same PID, which is common in a restarted
+ * container.
+ */
 const LIFE = randomUUID()
 
-/** What a lock file says; nothing where its process ended right after it made it. */
+/**
+ * A lock file holds the PID, hostname and nonce. It is empty if its owner exited right after
+ * creating it.
+ */
 const OURS = /^(\d+ \S+( \S+)?)?$/
 
 /**
- * Does the work while no other process does its own on the same path. Where no file can be made beside it, or what has
- * its name is not ours to remove, the work is done all the same: to add to the file itself a user needs no right to its folder.
+ * Runs `work` while holding the lock for `path`. Runs it unlocked if the lock file cannot be
+ * created, or if a file of that name is foreign or cannot be removed: a user may be allowed to
+ * append to the target without write access to its directory.
  */
 export async function alone<T>(path: string, work: () => Promise<T>): Promise<T> {
-  // Not PATH.lock: scripts give that name to flock(1), whose file would be waited for, and then removed.
+  // Not PATH.lock: scripts use that name with flock(1), and this code would wait for their file and
+  // then remove it.
   const lock = `${path}.murmur-lock`
   const isHeld = await take(lock)
   const sign = (): void => void utimes(lock, new Date(), new Date()).catch(() => undefined)
@@ -57,7 +64,7 @@ async function take(lock: string): Promise<boolean> {
   }
 }
 
-/** What the lock file of a process says that has ended; undefined while its process is at work. */
+/** Returns the content of the lock file if the lock is stale, otherwise undefined. */
 async function leftBehind(lock: string): Promise<string | undefined> {
   try {
     const { mtimeMs } = await stat(lock)
@@ -70,7 +77,7 @@ async function leftBehind(lock: string): Promise<string | undefined> {
     const isGone = Date.now() - mtimeMs > OLD_MS || (host === hostname() && !isAtWork)
     return isGone ? text : undefined
   } catch {
-    // Its process has just finished.
+    // The owner has just released the lock.
     return undefined
   }
 }
@@ -84,8 +91,9 @@ function isAlive(pid: number): boolean {
 }
 
 /**
- * Removes a lock file that was left behind. Another process may have done so a moment before, and have made its own.
- * @returns false where this user may not
+ * Removes a stale lock file. If another process has meanwhile replaced it with a live lock, that
+ * lock is restored.
+ * @returns false if this user is not allowed to remove the file
  */
 async function putAway(lock: string, left: string): Promise<boolean> {
   const aside = `${lock}.${randomUUID()}`

@@ -1,8 +1,8 @@
-/** Commands that ask an agent: the options that they share, and their work, imported when they are called. */
+/** Shared options and lazy loading for the commands that query an agent. */
 import { Command, Option } from 'commander'
 
 export interface QueryOptions {
-  /** HOST:PORT or the URL of the agent to ask, or the name of one of the local cluster. */
+  /** The agent to contact: HOST:PORT, a URL, or the name of an agent in the local cluster. */
   readonly api?: string
   readonly json?: true
 }
@@ -18,20 +18,23 @@ export function jsonOption(): Option {
   return new Option('--json', 'print JSON (stable; see docs/api.md)')
 }
 
-/** What a command does, by the functions of a module. @param args the arguments, without the options */
+/**
+ * Runs a command, given its lazily imported module.
+ * @param args the positional arguments
+ */
 export type Work<Module, Options> = (
   module: Module,
   options: Options & QueryOptions,
   args: readonly string[],
 ) => Promise<void>
 
-/** The action of a command whose module is imported when the command is called. */
+/** Creates a Commander action that imports the command's module only when the command runs. */
 export function actionOf<Module, Options extends object>(
   load: () => Promise<Module>,
   work: Work<Module, Options>,
 ): (...given: unknown[]) => Promise<void> {
   return async (...given) => {
-    // Commander gives the command last, after arguments of which there may be any number.
+    // Commander passes the command last, after a variable number of arguments.
     const command = given.at(-1)
     if (!(command instanceof Command))
       throw new TypeError('commander called an action without its command')

@@ -2,7 +2,7 @@ import { Command, Help } from 'commander'
 import { release } from '../agent/system/release.js'
 import type { CommandContext } from './command-context.js'
 
-/** `murmur` before commands are added to it. Each command that is added copies these settings. */
+/** The root `murmur` command, without subcommands. Subcommands inherit its settings. */
 export function bareProgram(context: CommandContext, program = new Command('murmur')): Command {
   return program
     .version(release(), '-V, --version', 'print the version')

@@ -1,6 +1,6 @@
 /**
- * What a command sees of the world around it: two outputs, the environment, a clock, signals.
- * Commands get it as a value, so that a test can put another world in its place.
+ * A command's access to its environment: outputs, environment variables, clock and signals. It is
+ * passed as a value so that tests can substitute it.
  */
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
@@ -11,11 +11,14 @@ export interface Output {
   write(text: string): void
   /** How commands in messages are spelled here: with the `--api` of this invocation, if any. */
   readonly style?: MessageStyle
-  /** Whether this is a terminal. Only there text is coloured and repainted. */
+  /** Whether this is a terminal. Colours and redrawing are used only on terminals. */
   readonly terminal: boolean
   readonly columns: number
   readonly rows: number
-  /** Calls back when the terminal changed its size, until the returned function is called. */
+  /**
+   * Subscribes to terminal resizes.
+   * @returns a function that unsubscribes
+   */
   onResize(then: () => void): () => void
 }
 
@@ -29,30 +32,34 @@ export interface CommandContext {
   readonly err: Output
   /** Standard input. */
   readonly input?: AsyncIterable<Uint8Array>
-  /** Whether standard input is a terminal, where a program that `murmur lock` runs may ask for a password. */
+  /**
+   * Whether standard input is a terminal, on which a program run by `murmur lock` may prompt for a
+   * password.
+   */
   readonly typed: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
-  /** Epoch milliseconds. */
+  /** Returns the current time in milliseconds since the Unix epoch. */
   wall(): number
   /**
-   * Calls back at SIGINT, SIGTERM and SIGHUP, which then do not end the process, until the returned
-   * function is called.
+   * Subscribes to SIGINT, SIGTERM and SIGHUP, which then no longer terminate the process.
+   * @returns a function that unsubscribes
    */
   onStop(then: (signal: NodeJS.Signals) => void): () => void
   /**
-   * Calls back when Ctrl-Z is about to halt the process, and again when that goes on, until the returned
-   * function is called. Absent where there is no Ctrl-Z.
+   * Notifies the listener just before Ctrl-Z suspends the process, and again when the process
+   * resumes. Absent if job control is unavailable.
+   * @returns a function that unsubscribes
    */
   onHalt?(then: (isHalted: boolean) => void): () => void
   /**
-   * Calls back with each key that is pressed, Ctrl-C among them but not Ctrl-Z, until the returned function is
-   * called. Without a terminal it never calls back.
+   * Subscribes to key presses, including Ctrl-C but not Ctrl-Z. Never fires without a terminal.
+   * @returns a function that unsubscribes
    */
   onKey(then: (key: string) => void): () => void
 }
 
-/** Does work that is told of Ctrl-C, in place of being ended by it. */
+/** Runs `work` with an abort signal that Ctrl-C triggers instead of terminating the process. */
 export async function stoppable<T>(
   context: CommandContext,
   work: (stop: AbortSignal) => Promise<T>,
@@ -63,7 +70,7 @@ export async function stoppable<T>(
 
 export type Colours = ReturnType<typeof pc.createColors>
 
-/** Colours for a terminal whose user did not refuse them (no-color.org); plain text elsewhere. */
+/** Enables colours on a terminal unless the user has disabled them (see no-color.org). */
 export function coloursFor(context: CommandContext): Colours {
   const refused = (context.env['NO_COLOR'] ?? '') !== '' || context.env['TERM'] === 'dumb'
   return pc.createColors(context.out.terminal && !refused)
@@ -73,12 +80,14 @@ export const plain: Colours = pc.createColors(false)
 
 const STOPPING = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** A terminal that gives each key at once sends no signals for them. */
+/** In raw mode the terminal delivers Ctrl-Z as a character instead of sending a signal. */
 const CTRL_Z = '\u001a'
-/** Of processes, such as this one and the shell script that called it: a terminal halts all of them. */
+/**
+ * The PID that addresses the caller's process group. Like a terminal, Ctrl-Z suspends the whole
+ * group, including a calling shell script.
+ */
 const OWN_GROUP = 0
 
-/** The context of this process. */
 export function ownContext(): CommandContext {
   return {
     out: outputOf(process.stdout),
@@ -108,7 +117,7 @@ export function ownContext(): CommandContext {
     onHalt(then) {
       const halt = (): void => {
         then(true)
-        // SIGTSTP does not halt a process that listens to it.
+        // SIGTSTP does not suspend a process that has a handler for it.
         process.kill(process.pid, 'SIGSTOP')
       }
       const goOn = (): void => then(false)
@@ -125,7 +134,8 @@ export function ownContext(): CommandContext {
             process.kill(OWN_GROUP, 'SIGTSTP')
           } else then(key)
       }
-      // The shell has changed the terminal meanwhile, which Node does not know: it changes what it takes to be another mode.
+      // The shell reset the terminal during the suspension. Node caches the mode, so toggle it to
+      // make raw mode take effect again.
       const goOn = (): void => void stdin.setRawMode(false).setRawMode(true)
       process.on('SIGCONT', goOn)
       stdin.setRawMode(true).on('data', heard)
@@ -137,7 +147,7 @@ export function ownContext(): CommandContext {
   }
 }
 
-/** The keys in one piece of input. An arrow, for example, comes as an escape sequence. */
+/** Splits a chunk of input into keys. Some keys, such as the arrows, arrive as escape sequences. */
 function keysIn(text: string): readonly string[] {
   return text.match(/\u001b\[[0-9;]*[A-Za-z~]|[^]/g) ?? []
 }
@@ -145,10 +155,10 @@ function keysIn(text: string): readonly string[] {
 function outputOf(stream: NodeJS.WriteStream): Output {
   return {
     write: (text) => void stream.write(text),
-    // On a pipe `isTTY` is missing, whatever its type says, and picocolors takes undefined in CI for true.
-    // A dumb one, as in Emacs, shows what would move its cursor as text.
+    // Despite its type, `isTTY` is undefined on a pipe, and in CI picocolors treats undefined as
+    // true. A dumb terminal, as in Emacs, would print cursor movements as text.
     terminal: 'isTTY' in stream && stream.isTTY && process.env['TERM'] !== 'dumb',
-    // A terminal that does not know its size, such as a serial console, says 0.
+    // A terminal of unknown size, such as a serial console, reports 0.
     get columns() {
       return stream.isTTY && stream.columns > 0 ? stream.columns : 80
     },

@@ -1,6 +1,6 @@
 /**
- * The examples in the help of `murmur completion`. They are apart from `completion.ts`, which is loaded
- * only where completion is asked for.
+ * Help examples for `murmur completion`. They are kept out of `completion.ts`, which is loaded only
+ * when completion is requested.
  */
 
 export const COMPLETION_EXAMPLES = `

@@ -1,6 +1,6 @@
 /**
- * What bash and zsh load to complete `murmur`. Each word of the unfinished line is handed on as it
- * stands: none of it is evaluated, neither `$(...)` nor a redirection.
+ * Completion scripts for bash and zsh. They pass each word of the unfinished command line on
+ * verbatim, and never evaluate `$(...)` or redirections in it.
  */
 
 const BASH = `# bash completion for murmur
@@ -52,7 +52,7 @@ else
 fi
 `
 
-/** The scripts by shell. For other shells the library writes them. */
+/** The scripts by shell name. The completion library generates those for other shells. */
 export const SCRIPTS: ReadonlyMap<string, string> = new Map([
   ['bash', BASH],
   ['zsh', ZSH],

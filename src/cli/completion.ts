@@ -1,6 +1,6 @@
 /**
- * Completion for shells: the script that a shell loads, and the candidates for which that script asks.
- * Besides commands and flags these are the names of local agents, locks and events.
+ * Shell completion: the script that a shell loads, and the candidates that the script requests.
+ * Completes commands, flags, and the names of local agents, locks and events.
  */
 import { join } from 'node:path'
 import tab from '@bomb.sh/tab/commander'
@@ -16,16 +16,16 @@ import type { CommandContext } from './command-context.js'
 import { ask } from './client/api.js'
 import { targetOf } from './local/target.js'
 
-/** Commands whose argument is the name of an agent. */
 const TAKING_AGENTS = [
   ...['leave', 'drain', 'decommission', 'remove', 'forget'],
   ...['local kill', 'local restart'],
 ]
 
 /**
- * Adds `completion SHELL` and the hidden `complete`, in place of the `completion` that only has help.
+ * Replaces the help-only `completion` stub with `completion SHELL` and the hidden `complete`
+ * command.
  *
- * @param line the words that are being typed
+ * @param line the words of the command line being completed
  */
 export async function addCompletion(
   program: Command,
@@ -36,7 +36,10 @@ export async function addCompletion(
   Object.assign(program, { commands })
   offerChoices(commands.find((command) => command.name() === 'agent'))
   const known = tab(program, { completionCommandName: 'completion' })
-  /** @param only the argument of the command that takes these words; each of them when absent */
+  /**
+   * Registers completion candidates for a command.
+   * @param only the argument that they apply to; all arguments if omitted
+   */
   const offer = (command: string, words: readonly string[], only?: string): void => {
     for (const [name, argument] of known.commands.get(command)?.arguments ?? []) {
       if (only !== undefined && name !== only) continue
@@ -54,7 +57,8 @@ export async function addCompletion(
   const completion = program.commands.find((command) => command.name() === 'completion')
   completion?.description('print a shell completion script')
   completion?.addHelpText('after', COMPLETION_EXAMPLES)
-  // The library's script for bash evaluates the line, and that for zsh a part of it.
+  // The library's scripts are unsafe: its bash script evaluates the command line, and its zsh
+  // script evaluates part of it.
   completion?.action((shell: string) => {
     const own = SCRIPTS.get(shell)
     if (own === undefined) known.setup(program.name(), program.name(), shell)
@@ -63,8 +67,8 @@ export async function addCompletion(
 }
 
 /**
- * Offers the values of flags that take one of a few. The flags do not declare these themselves, for
- * then commander would check them instead of `agent/configuration/configuration.ts`.
+ * Offers the values of enumerated flags. The flags do not declare their choices, because Commander
+ * would then validate them instead of `agent/configuration/configuration.ts`.
  */
 function offerChoices(agent: Command | undefined): void {
   const table: Readonly<Record<string, Setting>> = agentSettings
@@ -82,12 +86,18 @@ function localNames(context: CommandContext): readonly string[] {
   }
 }
 
-/** How long TAB may wait for an agent: a second feels broken. */
+/** How long completion waits for an agent. A full second would feel broken. */
 const PATIENCE_MS = 700
-/** Names that a shell takes without quotes. Any client can name a lock, and the shell runs the line. */
+/**
+ * Names that are safe in a shell without quoting. Any client can choose a lock name, and the shell
+ * executes the completed line.
+ */
 const PLAIN = /^[\w+:,./][\w+:,./@%-]*$/
 
-/** The held locks that begin like the last word of the line; none where the line takes no lock. */
+/**
+ * Returns the held locks whose names start with the last word of the line, if the command takes a
+ * lock name.
+ */
 async function lockNames(
   line: readonly string[],
   context: CommandContext,

@@ -1,4 +1,4 @@
-/** `murmur contract`: whether rows can lie in an engine. */
+/** Defines `murmur contract`, which runs the conformance tests against a storage engine. */
 import { Option, type Command } from 'commander'
 import { KEY_BYTES } from '../rows/storage.js'
 import type { CommandContext } from './command-context.js'

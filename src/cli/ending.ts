@@ -1,11 +1,14 @@
-/** How one call of the command ends: with an exit code, and one sentence on stderr where it failed. */
+/** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
 import { CommanderError } from 'commander'
 import { command, joinMessages, msg, type MessageText } from '../base/message.js'
 import { OperatorError } from '../agent/failure.js'
 import { AgentAbsent, CommandFailure, FAILED, WRONG_USE } from './failure.js'
 import { printLine, type CommandContext } from './command-context.js'
 
-/** Runs a call to its end, and prints why it failed. Errors that are bugs are thrown on. */
+/**
+ * Runs a command, prints any expected failure, and returns the exit code. Unexpected errors are
+ * rethrown.
+ */
 export async function exitCodeOf(
   call: () => Promise<unknown>,
   context: CommandContext,
@@ -20,7 +23,10 @@ export async function exitCodeOf(
   }
 }
 
-/** Where an agent of the local cluster is absent, names the command that starts it: `murmur local up` would refuse. */
+/**
+ * If an agent of the local cluster is unreachable, suggests the command that restarts it. The
+ * default advice, `murmur local up`, would fail.
+ */
 async function withRestart(thrown: unknown, context: CommandContext): Promise<unknown> {
   if (!(thrown instanceof AgentAbsent)) return thrown
   const { restartOf } = await import('./local/target.js')
@@ -28,7 +34,8 @@ async function withRestart(thrown: unknown, context: CommandContext): Promise<un
     const restart = restartOf(thrown.url, context)
     return restart === undefined ? thrown : thrown.startedBy(restart)
   } catch {
-    // The state of the local cluster cannot be read, and perhaps nobody asked for one of its agents.
+    // The local cluster's state is unreadable, and the command may not concern a local agent
+    // anyway.
     return thrown
   }
 }
@@ -38,7 +45,7 @@ interface Failure {
   readonly exitCode: number
 }
 
-/** @throws what no command throws on purpose: a bug */
+/** @throws the error itself if it is not an expected kind, which indicates a bug */
 function failureOf(thrown: unknown): Failure {
   if (thrown instanceof CommandFailure)
     return { sentence: thrown.unrendered, exitCode: thrown.exitCode }
@@ -50,13 +57,14 @@ function failureOf(thrown: unknown): Failure {
   throw thrown
 }
 
-/** Commander throws these after it has printed the help or the version that was asked for. */
+/** Commander throws these after it has printed the requested help or version. */
 const PRINTED = new Set(['commander.helpDisplayed', 'commander.version'])
 
-/** Commander's complaint as one sentence with what to do next. */
+/** Rewrites a Commander error as one sentence with a next step. */
 function misuse(error: CommanderError): Failure {
   if (PRINTED.has(error.code)) return { sentence: '', exitCode: 0 }
-  // `help status` asked for it; `murmur local` alone is shown it for want of a command, with code 1.
+  // Help was either requested (`help status`, code 0) or shown because a subcommand is missing
+  // (`murmur local`, code 1).
   if (error.code === 'commander.help')
     return { sentence: '', exitCode: error.exitCode === 0 ? 0 : WRONG_USE }
   const said = error.message.replace(/^error: (command-argument )?/, '').replaceAll('\n', ' ')

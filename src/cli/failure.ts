@@ -1,6 +1,6 @@
 /**
- * How a command ends when it cannot do what it was asked: one sentence that says what failed, why,
- * and what to do next, and an exit code. 1 is a failure, 2 is wrong use.
+ * Expected command failures. Each has a message (what failed, why, and what to do next) and an exit
+ * code: 1 for a failure, 2 for a usage error.
  */
 import { command, msg, type MessageText } from '../base/message.js'
 
@@ -10,7 +10,10 @@ export const WRONG_USE = 2
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure'
   readonly exitCode: number
-  /** The code with which an agent refused the request, such as `kv.no-keyspace`; '' where none did. */
+  /**
+   * The error code with which an agent rejected the request, such as `kv.no-keyspace`. Empty for
+   * other failures.
+   */
   readonly code: string
 
   /** `message` before rendering. Use it to include this failure in another message. */
@@ -24,12 +27,12 @@ export class CommandFailure extends Error {
   }
 }
 
-/** Nobody listens where an agent was asked. */
+/** No connection could be made to the agent's address. */
 export class AgentAbsent extends CommandFailure {
   readonly url: string
   private readonly what: string
 
-  /** @param what which agent is absent, and why: a sentence without its full stop */
+  /** @param what which agent is unreachable and why, as a sentence without its full stop */
   constructor(
     url: string,
     what: string,
@@ -40,16 +43,16 @@ export class AgentAbsent extends CommandFailure {
     this.what = what
   }
 
-  /** The same, where this very agent can be started by a command. */
+  /** Returns the same failure, with advice to restart this particular agent. */
   startedBy(restart: MessageText): AgentAbsent {
     return new AgentAbsent(this.url, this.what, msg`Start it with ${restart}`)
   }
 }
 
-/** An agent was to be asked at a port that is reserved for another protocol: trying again does not help. */
+/** The agent's port is reserved for another protocol, so retrying cannot help. */
 export class ReservedPort extends CommandFailure {}
 
-/** The command was called wrongly: nothing was tried. */
+/** Creates the failure for a command that was invoked incorrectly and has had no effect. */
 export function wrongUse(sentence: MessageText): CommandFailure {
   return new CommandFailure(sentence, WRONG_USE)
 }

@@ -1,6 +1,6 @@
 /**
- * What users type out of habit from nodetool, serf and etcdctl: commands that have another name here,
- * and the agent before the command. The answer is what to type instead.
+ * Suggests the murmur equivalent when a user types, out of habit, a command of nodetool, serf or
+ * etcdctl, or names the agent before the command as those tools do.
  */
 import { Command, type ParseOptions } from 'commander'
 import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
@@ -8,7 +8,7 @@ import { joinAddress } from '../base/address.js'
 import { wrongUse } from './failure.js'
 
 interface Equivalent {
-  /** What to type after `murmur`; a word in capitals is for the user to fill in. */
+  /** What to type after `murmur`. Words in capitals are placeholders. */
   readonly type: string
   readonly note?: MessageText
 }
@@ -21,12 +21,11 @@ const REMOVE: Equivalent = {
 
 const TAG_SET: Equivalent = { type: 'tag set KEY=VALUE' }
 const NODES: Equivalent = { type: 'status -r' }
-/** What is not there, and resembles nothing. */
 const NONE: Equivalent = { type: '' }
 
 /**
- * docs/coming-from.md has them all, with more words. A name of two words counts before that of the first
- * word alone.
+ * Equivalents by foreign command, explained more fully in docs/coming-from.md. A two-word entry
+ * takes precedence over its first word alone.
  */
 const WORDS: Readonly<Record<string, Equivalent>> = {
   // nodetool
@@ -65,7 +64,7 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
   keygen: { type: 'key new FILE' },
   keys: { type: 'key status', note: 'to change keys, edit the keyring on each host' },
   reachability: { type: 'health --all' },
-  // etcdctl, and whoever lists nodes
+  // etcdctl, and common guesses for listing nodes
   nodes: NODES,
   member: NODES,
   'member add': {
@@ -89,11 +88,14 @@ const WORDS: Readonly<Record<string, Equivalent>> = {
 
 export const FORMER: ReadonlyMap<string, Equivalent> = new Map(Object.entries(WORDS))
 
-/** Adds these names as hidden commands: neither the help nor completion lists them. */
+/**
+ * Registers the foreign names as hidden commands, so that neither help nor completion lists them.
+ */
 export function formerNames(program: Command): void {
   for (const name of FORMER.keys()) {
     const [first = '', second] = name.split(' ')
-    // `member` answers `member remove` too, but `snapshot` is a command here, and knows no `status`.
+    // The hidden `member` command also handles `member remove`. `snapshot` is a real command, so
+    // `snapshot status` needs its own hidden subcommand.
     if (second !== undefined && FORMER.has(first)) continue
     const parent = second === undefined ? program : called(program, [first])
     parent
@@ -128,11 +130,14 @@ function answerTo(typed: readonly string[]): MessageText {
 interface Found {
   readonly name: string
   readonly here: Equivalent
-  /** What to type after `murmur`; '' where there is no such thing. */
+  /** What to type after `murmur`. Empty if there is no equivalent. */
   readonly words: string
 }
 
-/** What the first words of a call from elsewhere are here; undefined where they are no name of another tool. */
+/**
+ * Looks up the equivalent of a foreign command line. Returns undefined if its first words are not a
+ * known foreign command.
+ */
 function equivalentOf(typed: readonly string[]): Found | undefined {
   for (const length of [2, 1]) {
     const name = typed.slice(0, length).join(' ')
@@ -150,7 +155,10 @@ function filledIn({ type }: Equivalent, given: readonly string[]): string {
   return named ? type.replace(/\bNODE$/, node) : type
 }
 
-/** A program that answers flags before the command, such as nodetool's `-h HOST -p PORT`, with how to write it here. */
+/**
+ * The root command. It rejects flags placed before the subcommand, such as nodetool's
+ * `-h HOST -p PORT`, and shows the correct form.
+ */
 export class Program extends Command {
   override createCommand(name?: string): Command {
     return new Command(name)
@@ -163,7 +171,9 @@ export class Program extends Command {
   }
 }
 
-/** Flags with a value that name the agent to ask, and stand before the command elsewhere. */
+/**
+ * Flags with which other tools select a server, placed before the subcommand. Each takes a value.
+ */
 const BEFORE: ReadonlyMap<string, 'host' | 'port' | 'login' | 'api'> = new Map([
   ['--api', 'api'],
   ['--endpoints', 'api'],
@@ -179,8 +189,8 @@ const BEFORE: ReadonlyMap<string, 'host' | 'port' | 'login' | 'api'> = new Map([
 ])
 
 /**
- * What to say to a call such as `-h HOST -p PORT COMMAND`; undefined for all others. A `-h` without a
- * host and a command after it asks for help.
+ * Returns the correction for `-h HOST -p PORT COMMAND`, or undefined for any other form. A `-h`
+ * that is not followed by a host and a command still means help.
  */
 function hostFirst(args: readonly string[], program: Command): MessageText | undefined {
   const given = new Map<string | undefined, string>()
@@ -204,7 +214,7 @@ function hostFirst(args: readonly string[], program: Command): MessageText | und
   return msg`Name the agent after the command: ${commandLine(withFlags(words, ['--api', api]))}.`
 }
 
-/** What to say to `--json status`; undefined for all other calls. */
+/** Returns the correction for a form such as `--json status`, or undefined for any other form. */
 function flagsFirst(args: readonly string[], program: Command): MessageText | undefined {
   const at = args.findIndex((word) => !word.startsWith('-'))
   const command = called(program, args.slice(Math.max(at, 0)))
@@ -221,14 +231,17 @@ function withFlags(words: readonly string[], flags: readonly string[]): readonly
   return words.toSpliced(words.includes('--') ? words.indexOf('--') : words.length, 0, ...flags)
 }
 
-/** The value for `--api`; undefined where neither is given, or the port is no number. */
+/**
+ * Builds an `--api` value. Returns undefined if host and port are both missing, or the port is not
+ * a number.
+ */
 function apiOf(host: string | undefined, port: string | undefined): string | undefined {
   if (port !== undefined && !/^\d{1,5}$/.test(port)) return undefined
   if (port !== undefined) return joinAddress(host ?? '127.0.0.1', Number(port))
   return host?.includes(':') === true ? `[${host}]` : host
 }
 
-/** The command that these words name; the program itself where they name none. */
+/** Returns the subcommand that the words name, or the root command if there is no match. */
 function called(program: Command, words: readonly string[]): Command {
   let command = program
   for (const word of words) {

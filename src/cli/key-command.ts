@@ -1,4 +1,4 @@
-/** `murmur key`: the keys with which agents seal what they tell each other. */
+/** Defines `murmur key`, which manages the keys that encrypt traffic between agents. */
 import type { Command } from 'commander'
 import type { CommandContext } from './command-context.js'
 import { jsonOption } from './asking.js'
@@ -55,7 +55,10 @@ export function keyCommand(program: Command, context: CommandContext): void {
   ).addHelpText('after', STATUS_NOTES)
 }
 
-/** Adds a command on a keyring. @param work returns what is printed */
+/**
+ * Adds a subcommand that works on a keyring file.
+ * @param work returns the text to print
+ */
 function onFile(
   key: Command,
   context: CommandContext,

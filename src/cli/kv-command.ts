@@ -1,4 +1,4 @@
-/** `murmur kv`: its sub-commands and flags. Their work is imported when they are called. */
+/** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
 import { Argument, Option, type Command } from 'commander'
 import { LEVELS } from '../base/level.js'
 import { apiOption, jsonOption } from './asking.js'
@@ -102,7 +102,6 @@ function withFencingToken(command: Command): Command {
   return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
 }
 
-/** Adds the options that say how the file of a command is to be read. */
 function ofFile(command: Command): Command {
   return command
     .option('--header', 'the first line holds column names')

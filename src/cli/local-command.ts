@@ -1,6 +1,6 @@
 /**
- * `murmur local`: a real cluster of agent processes on this machine. Here are the names, flags and
- * examples of its commands; their work is imported when they are called.
+ * Names, flags and help of `murmur local`, which runs a cluster of real agent processes on this
+ * machine. The implementations are imported lazily.
  */
 import type { Command } from 'commander'
 import type { LocalOptions, UpOptions } from './local/options.js'
@@ -9,7 +9,7 @@ import type { CommandContext } from './command-context.js'
 import { LOCAL_DIR } from './local/directory.js'
 import { seconds, whole } from './numbers.js'
 
-/** Far more than one machine runs well: a typing error such as 5000 is refused. */
+/** The limit is far above what one machine runs well. It exists to reject typos such as 5000. */
 const countOf = whole(1, 200)
 const portOf = whole(1024, 65535)
 const secondsOf = seconds(0.1, 86400)

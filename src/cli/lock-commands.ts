@@ -1,4 +1,7 @@
-/** The commands about locks: their names, flags and examples. Their work, in `locks/`, is imported when they are called. */
+/**
+ * Names, flags and help of the lock commands. The implementations, in `locks/`, are imported
+ * lazily.
+ */
 import { Option, type Command } from 'commander'
 import type { CommandContext } from './command-context.js'
 import type { ListOptions } from './locks/list.js'

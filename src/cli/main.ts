@@ -1,9 +1,10 @@
-/** The command `murmur`: its arguments, this process, an exit code. */
+/** The entry point of the `murmur` executable. */
 import { errorCodes } from '../base/thrown.js'
 import { bugReport, FAILED } from './failure.js'
 
-// The reader of a pipe may stop reading (`murmur events | head`). What goes on until it is stopped ends then, as at
-// Ctrl-C. Other work goes on to its end, for only that has the right exit code, and leaves nothing behind.
+// The reader of a pipe may close it (`murmur events | head`). Commands that run until stopped then
+// stop, as on Ctrl-C. Other commands run to completion, so that they clean up and return the right
+// exit code.
 let isRead = true
 process.stdout.on('error', (error) => {
   const [code = ''] = errorCodes(error)
@@ -18,7 +19,8 @@ process.stdout.on('error', (error) => {
   process.exit(FAILED)
 })
 
-// Its messages may find no reader, or no room on the disk: what the command does matters more.
+// Ignore a closed pipe or full disk on stderr: finishing the command matters more than its
+// messages.
 process.stderr.on('error', () => undefined)
 
 process.on('uncaughtException', (error) => {
@@ -26,7 +28,8 @@ process.on('uncaughtException', (error) => {
   process.exit(FAILED)
 })
 
-// Until the command says how it went. An old Node has to read this file, so nothing is awaited here.
+// Assume failure until the command returns. There is no top-level await, because old Node versions
+// must be able to parse this file.
 process.exitCode = FAILED
 void called(process.argv.slice(2)).then((code) => {
   process.exitCode = code

@@ -1,4 +1,4 @@
-/** Readers of the flags whose value is a number. */
+/** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
 
 function between(what: string, least: number, most: number, fits: (value: number) => boolean) {

@@ -1,6 +1,6 @@
 /**
- * The table of commands, in the order of the help. The work of a command is imported when it is called,
- * so that no command waits for the code of others.
+ * Registers all commands, in the order of the help. Each implementation is imported lazily, so that
+ * no command pays for loading the others.
  */
 import type { Command } from 'commander'
 import { getLocalBuild } from '../agent/system/release.js'
@@ -35,7 +35,6 @@ Commands contact the agent given by --api HOST:PORT or MURMUR_API; by default, t
 ./.murmur, or else 127.0.0.1:7980. Exit codes: 0 success, 1 failure, 2 usage error.
 `
 
-/** The program with all its commands. */
 export function buildProgram(context: CommandContext): Command {
   const program = bareProgram(context, new Program('murmur'))
   program
@@ -95,7 +94,8 @@ function otherCommands(program: Command, context: CommandContext): void {
       const { settingsText } = await import('./settings-reference.js')
       context.out.write(settingsText(options))
     })
-  // Stands for the help alone: where completion is asked for, `completion.ts` puts the working command here.
+  // A stub for the help text. If completion is requested, `completion.ts` replaces it with the
+  // working command.
   program
     .command('completion')
     .description('print a shell completion script')

@@ -1,4 +1,4 @@
-/** `murmur replay`: its flags. Its work is imported when it is called. */
+/** Defines `murmur replay`. The implementation is imported lazily. */
 import { InvalidArgumentError, type Command } from 'commander'
 import type { ReplayFlags } from '../../simulations/replay/flags.js'
 import type { CommandContext } from './command-context.js'
@@ -35,7 +35,7 @@ export function replayCommand(program: Command, context: CommandContext): void {
 export function readTime(text: string): ReplayFlags['until'] {
   const seconds = /^\+(\d+(?:\.\d+)?)s?$/.exec(text)?.[1]
   if (seconds !== undefined) return { kind: 'after', millis: Number(seconds) * 1000 }
-  // A date alone would be taken for one of UTC.
+  // A bare date would be parsed as UTC rather than local time.
   const time = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const wall = /^\d{4}-\d\d-\d\d/.test(time) ? Date.parse(time) : NaN
   if (!Number.isNaN(wall)) return { kind: 'at', wall }

@@ -1,10 +1,13 @@
-/** One call of the command, from arguments to exit code. */
+/** Runs one invocation of the CLI, from arguments to exit code. */
 import { exitCodeOf } from './ending.js'
 import { withCommandStyle } from './client/typed-here.js'
 import { buildProgram } from './program.js'
 import { ownContext } from './command-context.js'
 
-/** @param args what follows the program's name @returns the exit code */
+/**
+ * @param args the command-line arguments after the executable name
+ * @returns the exit code
+ */
 export function run(args: readonly string[], given = ownContext()): Promise<number> {
   const context = withCommandStyle(given, args)
   return exitCodeOf(async () => {

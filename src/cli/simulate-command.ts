@@ -1,6 +1,6 @@
 /**
- * `murmur simulate`, as the list of commands shows it. Its sub-commands are made from the catalogue of
- * scenarios, which `run.ts` loads only when `simulate` is called.
+ * Registers `murmur simulate` for the command list. Its subcommands are generated from the scenario
+ * catalogue, which `run.ts` loads only when `simulate` is invoked.
  */
 import type { Command } from 'commander'
 

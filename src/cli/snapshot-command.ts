@@ -1,4 +1,4 @@
-/** `murmur snapshot`: a backup of a cluster as one file. */
+/** Defines `murmur snapshot`, which backs up a cluster to a single file and restores it. */
 import { Option, type Command } from 'commander'
 import { LEVELS } from '../base/level.js'
 import { apiOption, jsonOption } from './asking.js'

@@ -1,6 +1,6 @@
 /**
- * Files of people: reading text, adding a line, writing an answer, and saying what is wrong. A disk that is full takes
- * nothing away, and leaves no half of a file.
+ * Reads and writes the user's text files, and formats file errors. A full disk never destroys
+ * existing content or leaves a partial file.
  */
 import { randomUUID } from 'node:crypto'
 import { lstat, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
@@ -8,20 +8,20 @@ import { errorCodes, errorText } from '../base/thrown.js'
 import { beginningOf, lineFor, textOf } from '../client/text-file.js'
 
 /**
- * The text of a file.
+ * Reads a text file.
  *
- * @param most bytes that the file may have
- * @throws the error of the system, or that of `textOf` where the file is longer or no text
+ * @param most the maximum file size in bytes
+ * @throws the system error, or the error of `textOf` if the file is too long or not text
  */
 export async function readText(path: string, most: number): Promise<string> {
   return textOf(await beginningOf(path, most + 1), most)
 }
 
 /**
- * Adds a line at the end of a file, in place: a new file in its stead would have another owner. Where there is no room
- * for all of the line the file stays as it was: half a line would keep agents from reading the others.
+ * Appends a line in place, because replacing the file would change its owner. A failed write is
+ * rolled back, since a partial line would make the whole file unreadable for agents.
  *
- * @param mode of the file, where there is none yet
+ * @param mode the mode of the file if it has to be created
  */
 export async function addLine(path: string, line: string, mode: number): Promise<void> {
   const held = await readFile(path).catch((error: unknown) => {
@@ -39,7 +39,7 @@ export async function addLine(path: string, line: string, mode: number): Promise
   }
 }
 
-/** Makes a file that is not there yet. */
+/** Creates a file, failing if it already exists. */
 export async function makeFile(path: string, text: string, mode?: number): Promise<void> {
   const file = await open(path, 'wx', mode)
   try {
@@ -50,13 +50,16 @@ export async function makeFile(path: string, text: string, mode?: number): Promi
   }
 }
 
-/** The system has no room, or this user may not take more of it. */
+/** The disk is full, or a quota or file size limit is exceeded. */
 const FULL = ['ENOSPC', 'EDQUOT', 'EFBIG']
 
-/** Writes a file that may be there already, and may be what the command has read. */
+/**
+ * Creates or replaces a file, atomically if possible, since the target may be the command's own
+ * input.
+ */
 export async function writeWhole(path: string, content: string | Uint8Array): Promise<void> {
   const held = await lstat(path).catch(() => undefined)
-  // In place of a link, or of /dev/stdout, no file of its own can stand.
+  // Write through a symbolic link or a device such as /dev/stdout instead of replacing it.
   if (held?.isFile() === false) return writeFile(path, content)
   const fresh = `${path}.${randomUUID()}`
   try {
@@ -65,17 +68,19 @@ export async function writeWhole(path: string, content: string | Uint8Array): Pr
   } catch (error) {
     await rm(fresh, { force: true }).catch(() => undefined)
     if (errorCodes(error).some((code) => FULL.includes(code))) throw error
-    // The user may have a right to the file, and none to its folder.
+    // The user may have write access to the file but not to its directory.
     await writeFile(path, content)
   }
 }
 
-/** The words of a parser's error in one line. Some parsers quote the text with the error, line ends included. */
+/**
+ * Returns an error's message on one line. Some parsers quote the input in it, line breaks included.
+ */
 export function complaintOf(thrown: unknown): string {
   return errorText(thrown).replace(/\s+/g, ' ')
 }
 
-/** The words of an error with a full stop. */
+/** Returns an error's message, ending in a full stop. */
 export function sentenceOf(thrown: unknown): string {
   const words = errorText(thrown)
   return words.endsWith('.') ? words : `${words}.`

@@ -1,4 +1,7 @@
-/** `murmur token`: where keys stand on the ring, by Cassandra's Murmur3Partitioner. It asks no agent. */
+/**
+ * Implements `murmur token`, which computes the ring token of a key as Cassandra's
+ * Murmur3Partitioner does. It contacts no agent.
+ */
 import type { Command } from 'commander'
 import { encodeUtf8 } from '../base/utf8.js'
 import { formatToken, hashOf, tokenOf } from '../ring/token.js'

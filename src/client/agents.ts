@@ -1,4 +1,7 @@
-/** The agents that a client may ask: one after the other, beginning with the one that answered last. */
+/**
+ * The pool of agents that a client can use. Requests fail over from one agent to the next, starting
+ * with the one that responded last.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { answers } from './answers.js'
@@ -8,56 +11,58 @@ import { MEANT_HOST } from './meant.js'
 import { jsonIn, request, type RequestOptions, type Via } from './request.js'
 import { viaOf } from './socket.js'
 
-/** How long the list of other agents is used before one is asked for it again. */
+/** How long the list of discovered agents is used before it is refreshed. */
 const LEARN_MS = 60_000
 /**
- * How long a request is tried again while no agent answers, if one did before: an agent that
- * restarts is back by then.
+ * How long a request is retried while no agent responds, provided that one has responded before. A
+ * restarting agent is back within this time.
  */
 const AWAY_MS = 10_000
-/** Between two rounds of such tries. */
+/** The delay between rounds of retries. */
 const PAUSE_MS = 100
 /**
- * An agent that said it stops is not asked for so long: a connection made while its port closes is
- * cut off unheard.
+ * How long to avoid an agent that reported it is shutting down. A connection made while its port
+ * closes is reset without a response.
  */
 const STOPPING_MS = 1000
-/** Until an agent must have said that it is there, unless the request has a time of its own. */
+/** The timeout of a liveness probe, unless the request has its own timeout. */
 const KNOCK_MS = 5000
 
-/** An answer, and whose it is. */
+/** A response, with the URL of the agent that sent it. */
 export interface AgentResponse {
   readonly url: string
   readonly response: Response
 }
 
-/** What is asked, by the agent that is asked. */
+/** Builds the request options for the agent at a given URL. */
 export type QuestionTo = (url: string) => RequestOptions
 
 export interface AgentsOptions {
-  /** URLs; at least one. */
+  /** The configured agent URLs; at least one. */
   readonly urls: readonly string[]
   readonly token: () => string | undefined
   readonly fetch?: typeof fetch | undefined
-  /** In place of `fetch`, for whoever wants more of the connection. */
+  /** A transport to use instead of `fetch`, for callers that need access to the connection. */
   readonly via?: Via
 }
 
 export class Agents {
   private readonly options: AgentsOptions
-  /** The one that answered last. */
+  /** The URL of the agent that responded last. */
   private last: string | undefined
-  /** The host ids of the other agents by their URLs, as the cluster tells them; bounded by its members. */
+  /**
+   * The host IDs of the agents discovered through gossip, by URL. Bounded by the cluster's members.
+   */
   private others: ReadonlyMap<string, string> = new Map()
-  /** Whether `others` are those of a cluster with a ring. */
+  /** Whether `others` came from a cluster that has a ring. */
   private knowsRing = false
-  /** When `others` was last asked for. */
+  /** When `others` was last requested. */
   private learned = -Infinity
-  /** When agents said that they stop; bounded by those that are known. */
+  /** When each agent reported that it is shutting down. Bounded by the known agents. */
   private readonly stopping = new Map<string, number>()
   /**
-   * When agents last gave no answer, bounded likewise. They are asked last: a write that is not repeated would
-   * otherwise be followed by the next one to the same dead host.
+   * When each agent last failed to respond; bounded by the known agents. These are tried last.
+   * Otherwise, after a write that cannot be retried, the next write would go to the same dead host.
    */
   private readonly silent = new Map<string, number>()
 
@@ -66,11 +71,11 @@ export class Agents {
   }
 
   /**
-   * Asks whoever answers.
+   * Sends a request to one agent after another until one responds.
    *
-   * @param again whether another may be asked when one has perhaps done it
-   * @param first whom to ask before all others
-   * @throws {ClientError} of the last one, when none answers
+   * @param again whether to retry elsewhere even if an agent may have executed the request
+   * @param first the agent to try first
+   * @throws {ClientError} if no agent serves the request
    */
   async any(
     path: string,
@@ -80,7 +85,9 @@ export class Agents {
   ): Promise<AgentResponse> {
     const end = performance.now() + AWAY_MS
     const tried = new Set<string>()
-    /** What an agent had against itself: it says more than that another one is gone. */
+    /**
+     * The last agent-local error, which is more informative than another agent being unreachable.
+     */
     let said: ClientError | undefined
     for (;;) {
       const url = this.next(tried, first)
@@ -98,7 +105,8 @@ export class Agents {
         void this.learn(url)
         return { url, response }
       } catch (error) {
-        // A program may abort with the very error that another of its calls ended with.
+        // Check the signal too: an application may abort with a `ClientError` from another of its
+        // calls.
         if (!(error instanceof ClientError) || asked.signal?.aborted === true) throw error
         if (error.code === 'api.closed') this.stopping.set(url, performance.now())
         if (isSilent(error)) this.silent.set(url, performance.now())
@@ -112,7 +120,7 @@ export class Agents {
     }
   }
 
-  /** Whom to ask next, undefined where nobody is left. */
+  /** Returns the next agent to try, or undefined if none is left. */
   next(tried: ReadonlySet<string>, first?: string): string | undefined {
     const since = performance.now() - STOPPING_MS
     const silentAt = (url = ''): number => this.silent.get(url) ?? -1
@@ -129,7 +137,7 @@ export class Agents {
     )
   }
 
-  /** Asks the first agent that was named, and no other. */
+  /** Sends a request to the first configured agent, without failover. */
   async first(path: string, question: QuestionTo): Promise<AgentResponse> {
     const [url = ''] = this.options.urls
     return { url, response: await this.one(url, path, question(url)) }
@@ -137,9 +145,10 @@ export class Agents {
 
   async one(url: string, path: string, question: RequestOptions): Promise<Response> {
     const token = this.options.token()
-    // A token that was read from a file ends with its line.
+    // A token that was read from a file may end with a line break.
     const shown = token === undefined ? {} : { authorization: `Bearer ${token}`.trimEnd() }
-    // An address that the cluster has told may be that of another cluster's agent by now.
+    // A discovered address may by now belong to an agent of another cluster, so the request names
+    // the expected host ID.
     const hostId = this.options.urls.includes(url) ? undefined : this.others.get(url)
     const meant = hostId === undefined ? {} : { [MEANT_HOST]: hostId }
     const headers = { ...shown, ...meant, ...question.headers }
@@ -155,7 +164,7 @@ export class Agents {
     }
   }
 
-  /** Asks where the other agents are, so that some are known when this one is gone. */
+  /** Discovers the other agents, so that the client can fail over if this one goes away. */
   async learn(url: string): Promise<void> {
     const now = performance.now()
     if (now - this.learned < LEARN_MS) return
@@ -164,17 +173,21 @@ export class Agents {
       const response = await this.one(url, '/v1/gossip', { patience: 5000 })
       const table = v.parse(answers.gossip, await jsonIn(response))
       const knowsRing = table.members.some(({ ring }) => ring !== null)
-      // An agent that was set up anew has not met the cluster, and the others are needed in its place.
+      // An agent that was reset has not met the cluster yet. Keep the known agents, which are
+      // needed in its place.
       if (this.knowsRing && !knowsRing) return
       this.knowsRing = knowsRing
       this.others = doorsIn(table, url)
     } catch {
-      // Those that were named are known all the same.
+      // Discovery is best effort: the configured agents remain usable.
     }
   }
 }
 
-/** Asks without a token whether an agent answers there. @throws {ClientError} */
+/**
+ * Checks, without sending the API token, that an agent responds at the URL.
+ * @throws {ClientError} if none does
+ */
 async function knock(
   url: string,
   via: Via,
@@ -185,14 +198,14 @@ async function knock(
   } catch (error) {
     if (!(error instanceof ClientError) || error.code !== 'agent.silent') throw error
     signal?.throwIfAborted()
-    // The request itself was not sent, so another agent may be asked.
+    // The actual request was not sent, so another agent may be tried.
     throw new ClientError({ code: 'agent.absent', message: error.message }, 0, error.cause)
   }
 }
 
 /**
- * Refusals for what the asked agent lacks, and not for what is wrong with the request: it has done nothing, and another
- * agent may. It has no room, or is in no ring yet, or keeps no rows.
+ * Errors caused by the agent's own condition rather than by the request: it is overloaded, has no
+ * ring yet, or stores no rows. The request was not executed, and another agent may serve it.
  */
 const OWN: readonly string[] = [
   ...['api.full', 'events.full', 'kv.busy', 'lock.full', 'lock.closed'],
@@ -204,14 +217,17 @@ export function isOwnLack({ code }: Pick<ClientError, 'code'>): boolean {
 }
 
 /**
- * Whether the agent is gone, so that another may be asked.
- * @param again whether another may be asked even if this one has perhaps done it
+ * Whether the agent is gone and the request may be sent to another.
+ * @param again whether to retry even if this agent may have executed the request
  */
 function isGone(error: ClientError, again: boolean): boolean {
   return ['agent.absent', 'api.closed'].includes(error.code) || (again && isSilent(error))
 }
 
-/** Whether the agent gave no answer. A proxy before it then gives one of its own (RFC 9110, 15.6.3 to 15.6.5). */
+/**
+ * Whether the agent did not respond. A proxy in front of it then responds with 502 to 504 (RFC
+ * 9110, 15.6.3 to 15.6.5).
+ */
 function isSilent({ code, status }: ClientError): boolean {
   return code === 'agent.silent' || (code === 'answer.strange' && [502, 503, 504].includes(status))
 }

@@ -1,6 +1,6 @@
 /**
- * The shapes of an agent's answers. The command and the client check them where they come in, and
- * fields that are not known here pass unread; the agent describes its API by them.
+ * Schemas of the agent's API responses. The CLI and the client validate responses against them and
+ * let unknown fields through. The agent generates its OpenAPI description from them.
  */
 import * as v from 'valibot'
 import { build, count, dictionary, liveness, reasons, steps, timestamp } from './parts.js'
@@ -9,11 +9,10 @@ const state = v.picklist(['normal', 'joining', 'leaving', 'moving', 'left'])
 
 const serviceState = v.picklist(['up', 'starting', 'failing', 'draining', 'down'])
 
-/** Who a node is, and where. */
 const named = { hostId: v.string(), name: v.string() }
 const placed = { ...named, address: v.string(), dc: v.string(), rack: v.string() }
 const instance = { generation: count, incarnation: count }
-/** Which record of the ring a node acts on. */
+/** Identifies the ring record that a node has applied. */
 const held = { epoch: v.nullable(v.number()), digest: v.nullable(v.string()) }
 const ofCluster = { cluster: v.string(), clusterId: v.nullable(v.string()), ...held }
 
@@ -26,7 +25,7 @@ const node = v.looseObject({
   load: v.nullable(v.number()),
   tokens: count,
   owns: v.nullable(v.number()),
-  // An agent of an earlier release does not say them.
+  // Absent from older agents.
   tags: v.optional(dictionary(v.string(), v.string())),
   services: v.optional(
     v.pipe(v.array(v.object({ name: v.string(), state: serviceState })), v.readonly()),
@@ -43,10 +42,10 @@ const status = v.looseObject({
   settled: v.boolean(),
   waitingFor: waiting,
   nodes: v.array(node),
-  // What to do about nodes that are down. An agent of an earlier release does not say it.
+  // Advice about nodes that are down. Absent from older agents.
   next: v.nullish(v.string()),
   steps,
-  // How many grave findings the doctor has.
+  // The number of critical findings of the doctor.
   grave: v.optional(count),
 })
 
@@ -77,7 +76,7 @@ const ofKeyspace = v.looseObject({
   waitingFor: waiting,
 })
 
-/** Who takes the writes of a key and who is read, and since which epoch. */
+/** The replica sets that receive a key's writes, and the replicas that serve its reads. */
 const served = { writes: v.array(v.array(v.string())), reads: v.array(v.string()) }
 
 const endpoints = v.looseObject({
@@ -107,7 +106,7 @@ const ranges = v.looseObject({
   ),
 })
 
-/** Read as epoch milliseconds. */
+/** An ISO 8601 timestamp, parsed to epoch milliseconds. */
 const time = v.pipe(timestamp, v.transform(Date.parse))
 
 const evidence = v.looseObject({
@@ -129,7 +128,7 @@ const explanation = v.looseObject({
 })
 
 const requests = v.looseObject({
-  /** By slot of time, oldest first. */
+  /** Requests per time slot, oldest first. */
   counts: v.array(count),
   medianMs: v.nullable(v.number()),
   p99Ms: v.nullable(v.number()),
@@ -139,7 +138,7 @@ const traffic = v.looseObject({
   slotSeconds: v.number(),
   reads: requests,
   writes: requests,
-  /** Received and sent since the start of the agent. */
+  /** Bytes received and sent since the agent started. */
   bytes: v.looseObject({ gossip: count, rows: count }),
 })
 
@@ -149,30 +148,35 @@ const info = v.looseObject({
   ...instance,
   tokens: count,
   gossipActive: v.boolean(),
-  /** Seconds. */
+  /** In seconds. */
   uptime: v.number(),
-  /** Bytes of the process in memory. */
+  /** The resident set size, in bytes. */
   rss: v.number(),
-  /** Bytes of the JavaScript heap in use, and its size. */
+  /** The used and total size of the JavaScript heap, in bytes. */
   heapUsed: v.number(),
   heapTotal: v.number(),
-  /** Local health score, 0 is well. */
+  /** Lifeguard's local health score; 0 is healthy. */
   health: v.number(),
-  /** Of the record that it acts on; null before there is one. */
+  /** The epoch of the ring record that the agent has applied, or null without a ring. */
   epoch: v.nullable(count),
   digest: v.nullable(v.string()),
-  // Why it can never be a member again under its host id; an agent of an earlier release does not say it.
+  // Why the node can never rejoin the ring under its host ID, or null. Older agents do not report
+  // it.
   banned: v.optional(v.nullable(v.string()), null),
   load: v.optional(v.nullable(v.number()), null),
   members: v.looseObject({ up: count, suspect: count, down: count }),
-  // Where the keys of the agent are on its host; null without any. An agent of an earlier release does not say it.
+  // The path of the keyring on the agent's host, or null if it has none. Older agents do not report
+  // it.
   keyring: v.optional(v.nullable(v.string()), null),
-  /** Whether it keeps that keyring itself, and exchanges its keys with others; an agent of an earlier release does not say it. */
+  /**
+   * Whether the agent manages the keyring itself and rotates keys with its peers. Absent from older
+   * agents.
+   */
   ownKeys: v.optional(v.boolean()),
   pid: count,
   release: v.string(),
   build: v.optional(build),
-  /** The version of Node. */
+  /** The Node.js version. */
   node: v.optional(v.string()),
 })
 
@@ -186,7 +190,7 @@ const fact = v.looseObject({
   version: count,
   size: count,
   text: v.optional(v.string()),
-  /** Where the bytes are no text that can be printed. */
+  /** Set instead of `text` if the value is not printable text. */
   base64: v.optional(v.string()),
 })
 
@@ -197,7 +201,7 @@ const gossipMember = v.looseObject({
   ...instance,
   phi: v.nullable(v.number()),
   version: count,
-  /** The record that it says it acts on; null before there is one. */
+  /** The ring record that the member reports having applied, or null without a ring. */
   ring: v.nullable(v.looseObject({ epoch: count, digest: v.string() })),
   facts: v.array(fact),
   self: v.boolean(),
@@ -210,7 +214,7 @@ const gossipMember = v.looseObject({
 const gossip = v.looseObject({
   members: v.array(gossipMember),
   cluster: v.optional(v.string()),
-  /** The host id of the asked agent. */
+  /** The host ID of the responding agent. */
   self: v.optional(v.string()),
   started: v.optional(v.boolean()),
   /** Hash of the member table, 8 hexadecimal digits. */
@@ -221,7 +225,7 @@ const gossip = v.looseObject({
 })
 
 const service = v.looseObject({
-  /** Tells the services of one agent apart. */
+  /** Unique among the service instances of one agent. */
   id: v.string(),
   name: v.string(),
   /** HOST:PORT. */
@@ -229,9 +233,9 @@ const service = v.looseObject({
   tags: v.array(v.string()),
   texts: dictionary(v.string(), v.string()),
   state: serviceState,
-  /** The last words of its check; '' while it is up. */
+  /** The latest output of the health check; empty while the service is up. */
   words: v.string(),
-  /** The agent beside which it runs. */
+  /** The name of the node on which the instance runs. */
   node: v.string(),
   hostId: v.string(),
   dc: v.string(),
@@ -253,11 +257,14 @@ const stopping = v.looseObject({
   safe: v.boolean(),
   node: v.string(),
   reasons,
-  // Those that programs and commands hold through this agent. An agent of an earlier release does not say it.
+  // The locks that clients hold through this agent. Absent from older agents.
   locks: v.optional(v.looseObject({ count, names: v.array(v.string()) })),
 })
 
-/** An older agent does not say what it takes away. */
+/**
+ * The response to a drain or leave. Older agents omit `reasons`, which lists what becomes
+ * unavailable.
+ */
 const stopped = v.looseObject({
   stopping: v.optional(v.picklist(['leave', 'drain'])),
   reasons: v.optional(reasons, []),
@@ -270,7 +277,7 @@ const proof = v.looseObject({
   waitsFor: v.array(v.string()),
 })
 
-/** A node that may lack rows. */
+/** A node that may have missed writes. */
 const laggard = v.looseObject({ ...named, liveness, rows: count, more: v.boolean() })
 
 const repair = v.looseObject({ keyspaces: v.array(proof), behind: v.array(laggard) })

@@ -1,10 +1,12 @@
-/** What each signal was made of, for as long as that signal lives. */
+/**
+ * Keeps the source signals of each combined signal alive for as long as the combined signal lives.
+ */
 const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
 
 /**
- * Aborts as soon as one of the signals does. `AbortSignal.any` holds them weakly, and on Node 20 it
- * forgets a time-out at the next garbage collection (nodejs/node#57736), so nothing else may call
- * it.
+ * Returns a signal that aborts as soon as any of the given signals does. Use this instead of
+ * `AbortSignal.any`, which holds its sources weakly and on Node 20 loses a timeout at the next
+ * garbage collection (nodejs/node#57736).
  */
 export function anySignal(signals: readonly AbortSignal[]): AbortSignal {
   // oxlint-disable-next-line murmur/lasting-signals -- here they are held

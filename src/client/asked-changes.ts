@@ -1,59 +1,71 @@
 /**
- * How requested changes of the ring end. Only the records tell: the epoch rises with every change of anybody, and
- * an agent that is silent may have crashed. So a request is followed by the ids of its intents, and an intent has
- * the id of the movement that it becomes.
+ * Determines the outcome of requested ring changes. Only the ring records are conclusive: the epoch
+ * also advances for other clients' changes, and an unresponsive agent may have crashed. A change is
+ * therefore tracked by the IDs of its change requests. A range movement keeps the ID of the request
+ * that started it.
  */
 import type { MovesAnswer, RecordAnswer } from './change-answers.js'
 import type { ChangeBody } from './wishes.js'
 
 export interface ChangeEnd {
   /**
-   * `cancelled`: its movement was undone. `withdrawn`: nothing is left of it, and no record decided it. `void`:
-   * the ring was so already.
+   * `cancelled`: the range movement was rolled back. `withdrawn`: the request disappeared without a
+   * decision. `void`: the ring was already in the requested state.
    */
   readonly outcome: 'done' | 'void' | 'cancelled' | 'withdrawn' | 'refused' | 'unknown'
   readonly epoch: number
   readonly why: readonly string[]
 }
 
-/** What was under way at an agent when changes were asked for. */
+/** The epoch and pending work at the agent just before the changes were requested. */
 interface Before {
-  /** null: there was no ring. */
+  /** Null if there was no ring. */
   readonly epoch: number | null
   readonly moves: readonly { readonly id: string }[]
   readonly intents: readonly { readonly id: string }[]
 }
 
-/** After so many looks at which nothing is left of a change it was withdrawn: an agent that starts again knows its intents late. */
+/**
+ * A change counts as withdrawn once it is missing from this many consecutive polls. A restarted
+ * agent takes a while to report its pending requests again.
+ */
 const GONE_LOOKS = 12
 
-/** Changes that one agent accepted. Hears all records since, and what is under way at that agent. */
+/**
+ * Tracks the changes that one agent has accepted. The caller feeds it every later ring record, and
+ * polls of the agent's pending work.
+ */
 export class AskedChanges {
   private readonly then: Before
-  /** Bounded by what one command asks for. */
+  /** Bounded by the changes that one command requests. */
   private readonly changes: AskedChange[] = []
-  /** By the id of an intent; bounded by what is decided while somebody waits. */
+  /** By change request ID. Bounded by the requests that are decided during the wait. */
   private readonly ends = new Map<string, ChangeEnd>()
-  /** The last record that was heard. */
   private last: RecordAnswer | undefined
-  /** Whether the records that come next are not kept any more. */
+  /** Whether the agent no longer has the ring records that would come next. */
   isCutOff = false
 
   constructor(then: Before) {
     this.then = then
   }
 
-  /** The epoch when they were asked for. */
+  /** The epoch at which the changes were requested. */
   get before(): number {
     return this.then.epoch ?? 0
   }
 
-  /** @param ids of the intents that it became; undefined where the agent is of an earlier release */
+  /**
+   * @param ids the IDs of the resulting change requests; undefined if the agent is too old to
+   *   report them
+   */
   add(change: ChangeBody, ids: readonly string[] | undefined): void {
     this.changes.push(new AskedChange(change, ids))
   }
 
-  /** The epoch after which records are to be heard: all from the one on that there was before, or from the first. */
+  /**
+   * The epoch after which to stream ring records. Initially chosen so that the stream starts with
+   * the record that was current at the time of the request.
+   */
   get heard(): number {
     return this.last?.epoch ?? Math.max(0, this.before - 1)
   }
@@ -63,7 +75,8 @@ export class AskedChanges {
     const isMoving = (id: string): boolean => moves.some((move) => move.id === id)
     for (const { id, stage, what } of this.last?.moves ?? []) {
       if (isMoving(id)) continue
-      // A movement ends as planned only from this stage: after a cancel it goes back by another one.
+      // A movement completes only from this stage. A cancelled one rolls back through a different
+      // stage.
       const isDone = stage === 'read-new'
       const outcome = isDone ? 'done' : 'cancelled'
       this.ends.set(id, { outcome, epoch, why: isDone ? why : [`${what}: cancelled`] })
@@ -84,7 +97,7 @@ export class AskedChanges {
     for (const change of this.changes) change.look(answer, { known, hasHeard, ends: this.ends })
   }
 
-  /** How the first ended that ended otherwise than it was to. */
+  /** The result of the first change that had an unexpected outcome. */
   get failure(): ChangeEnd | undefined {
     return this.changes
       .flatMap((change) => {
@@ -94,7 +107,7 @@ export class AskedChanges {
       .at(0)
   }
 
-  /** The end of the last one, once all have ended as they were to. */
+  /** The result with the highest epoch, once all changes have ended as expected. */
   get success(): ChangeEnd | undefined {
     const ends = this.changes.map((change) => this.endOf(change))
     if (ends.includes(undefined) || this.failure !== undefined) return undefined
@@ -106,7 +119,8 @@ export class AskedChanges {
     const found = change.endIn(this.ends)
     if (found !== undefined || change.gone === 0) return found
     const epoch = last?.epoch ?? 0
-    // Agents of earlier releases tell of movements only how they end.
+    // Older agents report no decisions, only the end of movements, so a later epoch counts as
+    // completion.
     if (last !== undefined && last.decided === undefined && epoch > this.before)
       return { outcome: 'done', epoch, why: last.why }
     if (change.gone < GONE_LOOKS) return undefined
@@ -122,9 +136,9 @@ export class AskedChanges {
 }
 
 interface Around {
-  /** The ids of what was under way before. */
+  /** The IDs of the movements and requests that were pending before. */
   readonly known: readonly string[]
-  /** Whether the records were heard up to the epoch of the answer. */
+  /** Whether the ring records have been received up to the epoch of the polled response. */
   readonly hasHeard: boolean
   readonly ends: ReadonlyMap<string, ChangeEnd>
 }
@@ -132,15 +146,24 @@ interface Around {
 class AskedChange {
   readonly change: ChangeBody
   /**
-   * For a cancel that of what is to be cancelled: only its end tells whether the cancel came in time. Bounded by the intents
-   * that one request becomes.
+   * The IDs to track; bounded by the requests that one change expands to. For a cancel this is the
+   * ID of its target, whose outcome shows whether the cancel came in time.
    */
   private ids: readonly string[] | undefined
-  /** Of its intents; bounded by them. An agent that forms one anew for the same request gives it the same stamp. */
+  /**
+   * The timestamps of this change's requests; bounded by those. If the agent reissues a request
+   * under a new ID, it keeps the timestamp.
+   */
   private readonly stamps = new Set<number>()
-  /** Its intents in words, as those of an equal movement are; bounded by them. */
+  /**
+   * The descriptions of this change's requests, to recognize an equivalent movement; bounded by
+   * those requests.
+   */
   private readonly words = new Set<string>()
-  /** The number of looks in a row at which nothing was left of it, and no record had told of its end. */
+  /**
+   * The number of consecutive polls in which the change was not pending, with all ring records
+   * received.
+   */
   gone = 0
   private epoch = 0
 
@@ -169,7 +192,8 @@ class AskedChange {
     const isVoid = lost.some((id) => ends.get(id)?.outcome === 'void')
     const inItsPlace = [
       ...intents.filter(({ stamp }) => stamp !== undefined && this.stamps.has(stamp)),
-      // Somebody else's movement does the same, and may still be cancelled.
+      // Another client's movement does the same thing and may still be cancelled, so track that
+      // instead.
       ...moves.filter(({ what }) => isVoid && this.words.has(what)),
     ].flatMap(({ id }) => (ids.has(id) ? [] : [id]))
     if (lost.length > 0 && inItsPlace.length > 0)
@@ -178,11 +202,14 @@ class AskedChange {
     this.epoch = answer.epoch ?? 0
   }
 
-  /** What the records tell of its end; undefined: nothing yet. */
+  /**
+   * Returns this change's result according to the ring records, or undefined if it has none yet.
+   */
   endIn(ends: ReadonlyMap<string, ChangeEnd>): ChangeEnd | undefined {
     const found = (this.ids ?? []).map((id) => ends.get(id))
     const failed = found.find((end) => end !== undefined && !isReached(end))
-    // Where voters turned a movement back the agent asks again, which only the next look tells.
+    // If the voters rolled a movement back, the agent may request it again, which only the next
+    // poll reveals.
     if (failed !== undefined) return failed.epoch <= this.epoch ? failed : undefined
     return found.includes(undefined) ? undefined : found.at(-1)
   }
@@ -192,7 +219,7 @@ function isAsAsked({ change }: AskedChange, end: ChangeEnd): boolean {
   return change.kind === 'cancel' ? !['done', 'unknown'].includes(end.outcome) : isReached(end)
 }
 
-/** Whether the ring is as the change was to make it. */
+/** Whether the ring is in the requested state. */
 function isReached({ outcome }: ChangeEnd): boolean {
   return outcome === 'done' || outcome === 'void'
 }

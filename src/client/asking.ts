@@ -1,4 +1,7 @@
-/** Questions whose answers are one JSON value, as the route declares it. */
+/**
+ * Sends requests whose response is a single JSON value, and validates it against the route's
+ * schema.
+ */
 import * as v from 'valibot'
 import { isOwnLack, type Agents } from './agents.js'
 import { ClientError } from './client-error.js'
@@ -9,9 +12,12 @@ import { questionFor, shapeOf, type RouteAnswer, type RouteInput } from './quest
 import type { Shape } from './route.js'
 import type { Route } from './routes.js'
 
-/** Until an agent must have begun to answer, beyond the time that the request gives it for its replicas. */
+/**
+ * The time within which a response must begin, in addition to the request's own timeout for
+ * replicas.
+ */
 const TIMEOUT_MS = 10_000
-/** A timer that is set for longer fires at once. */
+/** A timer with a longer delay fires immediately. */
 const LONGEST_MS = 2 ** 31 - 1
 
 const BATCH = 'POST /v1/kv/:keyspace'
@@ -19,7 +25,7 @@ type Batch = typeof BATCH
 
 export class AgentRequests {
   private readonly agents: Agents
-  /** As the program gave it. */
+  /** The `timeout` option of the client, in milliseconds. */
   readonly timeout: number | undefined
 
   constructor(agents: Agents, timeout: number | undefined) {
@@ -27,18 +33,21 @@ export class AgentRequests {
     this.timeout = timeout
   }
 
-  /** Whoever answers. Only a read is repeated where an agent has perhaps done it. */
+  /** Calls any available agent. Only a read is retried if an agent may already have executed it. */
   async any<R extends Route>(route: R, given: RouteInput<R>): Promise<RouteAnswer<R>> {
     const { path, ...question } = this.questionOf(route, given)
     const { response } = await this.agents.any(path, () => question, route.startsWith('GET '))
     return parsed(shapeOf(route, response.status), await jsonIn(response), path)
   }
 
-  /** As `any`. An agent does not refuse a batch for what it lacks itself, but each of its rows. */
+  /**
+   * Like `any`, for a batch of rows. An agent reports its own overload or missing ring per row
+   * rather than for the whole batch, so failover depends on the row results.
+   */
   async batch(given: RouteInput<Batch>): Promise<RouteAnswer<Batch>> {
     const { path, ...question } = this.questionOf(BATCH, given)
     const again = 'get' in given.body
-    /** Bounded by the agents that are known. */
+    /** Bounded by the known agents. */
     const tried = new Set<string>()
     for (let first: string | undefined; ;) {
       const { url, response } = await this.agents.any(path, () => question, again, first)
@@ -49,14 +58,14 @@ export class AgentRequests {
     }
   }
 
-  /** The first agent that was named, and no other. */
+  /** Calls the first configured agent, without failover. */
   async own<R extends Route>(route: R, given: RouteInput<R>): Promise<RouteAnswer<R>> {
     const { path, ...question } = this.questionOf(route, given)
     const { response } = await this.agents.first(path, () => question)
     return parsed(shapeOf(route, response.status), await jsonIn(response), path)
   }
 
-  /** What that agent measures, which is no JSON. */
+  /** Fetches the metrics of the first configured agent, which are text rather than JSON. */
   async metrics(): Promise<string> {
     const { path, ...question } = this.questionOf('GET /metrics', {})
     return (await this.agents.first(path, () => question)).response.text()
@@ -70,7 +79,10 @@ export class AgentRequests {
   }
 }
 
-/** Whether the agent has done nothing of a batch, and another one may. */
+/**
+ * Whether the agent executed none of the batch for reasons of its own, so that another agent may
+ * serve it.
+ */
 function isUndone({ results }: RouteAnswer<Batch>): boolean {
   return (
     results.length > 0 &&
@@ -78,7 +90,10 @@ function isUndone({ results }: RouteAnswer<Batch>): boolean {
   )
 }
 
-/** @throws {ClientError} answer.strange */
+/**
+ * Validates a response body and returns it untransformed.
+ * @throws {ClientError} `answer.strange` if it does not match the schema
+ */
 export function parsed<S extends Shape>(shape: S, body: unknown, path: string): AnswerOf<S>
 export function parsed(shape: Shape, body: unknown, path: string): unknown {
   const read = v.safeParse(shape, body, { abortEarly: true })

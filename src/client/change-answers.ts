@@ -1,4 +1,4 @@
-/** The shapes of answers about changes, checked where they come in. */
+/** Schemas of the API responses about ring changes, settings and the doctor's findings. */
 import * as v from 'valibot'
 import { build, count, liveness, reasons, steps } from './parts.js'
 
@@ -6,16 +6,16 @@ const share = v.nullable(v.number())
 
 export const accepted = v.looseObject({
   accepted: v.literal(true),
-  /** Of the intents that the request became. An agent of an earlier release does not say them. */
+  /** The IDs of the resulting change requests. Absent from older agents. */
   ids: v.optional(v.array(v.string())),
-  /** Why the change does not begin yet, where that is known. */
+  /** Why the change cannot start yet, if known. */
   waitsFor: v.optional(v.string()),
-  /** What is to be done besides. */
+  /** Advice on what else the operator should do. */
   next: v.optional(v.string()),
   steps,
 })
 
-/** How much of the ring a node has. */
+/** The fraction of the ring that a node owns before and after a change. */
 const owned = v.looseObject({
   name: v.string(),
   hostId: v.optional(v.string()),
@@ -23,7 +23,7 @@ const owned = v.looseObject({
   after: share,
 })
 
-/** What a node copies from another one. */
+/** The data that is streamed from one node to another. */
 const flow = v.looseObject({
   from: v.string(),
   to: v.string(),
@@ -54,7 +54,7 @@ const preview = v.looseObject({
   plan: v.nullable(plan),
 })
 
-/** A node as a data plane needs it, to copy from it. */
+/** A node as an external data plane needs to know it in order to stream from it. */
 const peer = v.looseObject({
   name: v.string(),
   hostId: v.string(),
@@ -62,7 +62,7 @@ const peer = v.looseObject({
   liveness,
 })
 
-/** Left is excluded, right included. */
+/** A token range: start exclusive, end inclusive. */
 const range = v.tuple([v.string(), v.string()])
 
 const copyTask = v.looseObject({
@@ -75,17 +75,17 @@ const copyTask = v.looseObject({
   refills: v.optional(v.boolean()),
 })
 
-/** What a node has to copy for a movement. */
+/** The ranges that a node must stream in for a movement. */
 const copy = v.looseObject({ move: v.string(), epoch: count, tasks: v.array(copyTask) })
 
-/** What a node may delete, as long as the ring is at this epoch. */
+/** The data that a node may delete while the ring is at this epoch. */
 const drop = v.looseObject({
   epoch: count,
   ranges: v.array(v.looseObject({ keyspace: v.string(), range, owners: v.array(peer) })),
   keyspaces: v.array(v.string()),
 })
 
-/** How far a node is with what it copies for a movement. */
+/** A node's streaming progress in a movement. */
 const progress = v.looseObject({
   node: v.string(),
   hostId: v.optional(v.string()),
@@ -100,19 +100,21 @@ const progress = v.looseObject({
 
 const move = v.looseObject({
   id: v.string(),
-  // An agent of an earlier release does not say it.
+  // Absent from older agents.
   kind: v.optional(v.string()),
   what: v.string(),
-  /** The names of the nodes that are replaced, and of the one that takes their place. */
+  /** The names of the nodes being replaced. `by` is the name of their replacement. */
   replaces: v.optional(v.array(v.string())),
   by: v.optional(v.string()),
   stage: v.string(),
   since: v.number(),
-  /** When that stage began; null where the agent was started since, absent where it is of an earlier release. */
+  /**
+   * When the current stage began. Null if the agent has restarted since; absent from older agents.
+   */
   stageSince: v.optional(v.nullable(v.string())),
   share: v.number(),
   waitsFor: v.nullable(v.string()),
-  /** What has to be done for it to go on; absent: nothing. */
+  /** What the operator must do for the movement to proceed, if anything. */
   next: v.optional(v.string()),
   steps,
   copies: v.optional(v.array(progress), []),
@@ -120,12 +122,18 @@ const move = v.looseObject({
 
 const intent = v.looseObject({
   id: v.string(),
-  // An agent of an earlier release does not say what it wants.
+  // A description of the requested change. Older agents do not report it.
   what: v.optional(v.string(), ''),
-  /** `asked`, `stored` or `told`: who knows of it. */
+  /**
+   * `asked` (being persisted), `stored` (queued behind the gossip size limit) or `told` (gossiped
+   * to the voters).
+   */
   state: v.optional(v.string()),
   stateSince: v.optional(v.nullable(v.string())),
-  /** An intent that an agent forms anew for the same request keeps the stamp, and gets another id. */
+  /**
+   * The request's timestamp. If the agent reissues the request, it keeps the timestamp but gets a
+   * new ID.
+   */
   stamp: v.optional(count),
   why: v.string(),
   next: v.optional(v.string()),
@@ -151,12 +159,12 @@ const moves = v.looseObject({
       }),
     ),
   ),
-  /** What the asked node has to copy. */
+  /** The ranges that the responding node must stream in. */
   mine: v.optional(v.array(copy)),
   drop: v.optional(v.nullable(drop)),
 })
 
-/** A node that left the ring for good. */
+/** A node that has permanently left the ring. */
 const banned = v.looseObject({
   name: v.string(),
   hostId: v.string(),
@@ -213,11 +221,11 @@ const config = v.looseObject({
 })
 
 const finding = v.looseObject({
-  // Absent where the agent is older than this command.
+  // Absent from older agents.
   code: v.optional(v.string()),
-  /** The name of whom it is about, where that is one node. */
+  /** The name of the affected node, if there is exactly one. */
   node: v.optional(v.string()),
-  /** The database of Patroni that it is about. */
+  /** The affected Patroni database. */
   database: v.optional(v.string()),
   grave: v.boolean(),
   what: v.string(),
@@ -237,7 +245,7 @@ const doctor = v.looseObject({
   ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
   findings: v.array(finding),
   mayFail: v.optional(v.nullable(v.number()), null),
-  /** Whether rows would be lost if those that are down were removed. An agent of an earlier release does not say it. */
+  /** Whether removing the nodes that are down would lose rows. Absent from older agents. */
   removalLoses: v.optional(v.boolean()),
   needed: v.optional(v.array(v.looseObject({ name: v.string(), hostId: v.string(), reasons })), []),
 })
@@ -283,7 +291,7 @@ const record = v.looseObject({
   digest: v.string(),
   why: v.array(v.string()),
   reasons: recordReasons,
-  /** The intents that this record decides. An agent of an earlier release does not say them. */
+  /** The change requests that this ring record decides. Absent from older agents. */
   decided: v.optional(v.array(decision)),
   members: v.array(recordMember),
   parent: v.optional(v.nullable(v.string())),
@@ -298,16 +306,19 @@ const record = v.looseObject({
   config: v.optional(v.record(v.string(), value)),
 })
 
-/** Nothing of a movement is to be copied any more. */
+/** Notifies a data plane that nothing remains to be streamed for a movement. */
 const over = v.looseObject({
   move: v.string(),
   why: v.optional(v.picklist(['acknowledged', 'done', 'cancelled'])),
 })
 
-/** All replicas of a range hold the same of what was written up to then. */
+/** Notifies a data plane that all replicas of a range agree on the writes up to `upTo`. */
 const raise = v.looseObject({ epoch: count, keyspace: v.string(), range, upTo: v.string() })
 
-/** What a store has to compare with others, once it takes nothing new of that time any more. */
+/**
+ * Instructs a data plane to reject new writes with timestamps up to `upTo`, and then to compare the
+ * range with the other replicas.
+ */
 const promise = v.looseObject({ ...raise.entries, round: v.string(), replicas: v.array(peer) })
 
 export const answers = {

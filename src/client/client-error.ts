@@ -1,8 +1,8 @@
-/** What went wrong between a program and an agent. */
+/** The error type of the client. */
 
 import type { RefusalAnswer } from './answers.js'
 
-/** What to do about the errors that no agent has put into words. */
+/** Advice for errors that the client raises itself, by code. */
 const NEXT: Readonly<Record<string, string>> = {
   'agent.absent': 'Start an agent at that address, or use the address of a running agent.',
   'agent.silent': 'A write may have succeeded. Check before you retry it.',
@@ -11,19 +11,20 @@ const NEXT: Readonly<Record<string, string>> = {
   'lock.lost': 'Stop the work that needs the lock, then acquire the lock again.',
 }
 
-/** The reason why a request was not answered as wished, with what to do next. */
+/** A failed request to an agent, with advice on what to do next. */
 export class ClientError extends Error {
   override readonly name = 'ClientError'
   /**
-   * Stable: one of the API, such as `kv.unavailable`, or `agent.absent` where none could be reached,
-   * `agent.silent` where one was asked and nobody knows what became of it, and `answer.strange`.
+   * A stable error code: either one from the API, such as `kv.unavailable`, or `agent.absent` (no
+   * agent was reachable), `agent.silent` (the request was sent, and its outcome is unknown) or
+   * `answer.strange` (the response was malformed).
    */
   readonly code: string
-  /** Of HTTP; 0 where there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number
   /** What to do about it, as a sentence. */
   readonly next: string
-  /** The same as values; none where no agent has put it into words. */
+  /** The advice as structured steps. Empty unless the agent sent them. */
   readonly steps: NonNullable<RefusalAnswer['error']['steps']>
 
   constructor(
@@ -44,7 +45,7 @@ export class ClientError extends Error {
   }
 }
 
-/** The agent's own words for what it refuses. */
+/** Converts an agent's error response. */
 export function refusalOf({ error }: RefusalAnswer, status = 0): ClientError {
   const { code, message, next, steps } = error
   return new ClientError(

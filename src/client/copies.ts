@@ -1,6 +1,9 @@
-/** A replication as people type it, for the command and the dashboard. */
+/** Parses replication factors as users type them, for the CLI and the dashboard. */
 
-/** The same as the API takes it; undefined where it is none. @param text `dc1=3,dc2=2`, or `simple:3` */
+/**
+ * Converts the text to the API's form. Returns undefined if it is invalid.
+ * @param text `dc1=3,dc2=2`, or `simple:3`
+ */
 export function copiesIn(text: string): Readonly<Record<string, string>> | undefined {
   const [, simple] = /^simple:(.+)$/i.exec(text) ?? []
   if (simple !== undefined) return { replication_factor: simple }

@@ -1,30 +1,30 @@
-/** What an agent answers about databases that Patroni keeps in its store. */
+/** Schemas of the API responses about PostgreSQL databases that Patroni manages. */
 import * as v from 'valibot'
 import { liveness, timestamp } from './parts.js'
 
 const term = v.looseObject({
   primary: v.string(),
-  /** The node whose agent its Patroni asks. */
+  /** The node whose agent the primary's Patroni connects to. */
   node: v.looseObject({
     hostId: v.string(),
     name: v.string(),
-    /** As the asked agent sees it; null where it does not know the node any more. */
+    /** As the responding agent sees it. Null if that agent no longer knows the node. */
     liveness: v.nullable(liveness),
-    /** Since when the asked agent sees it so. */
+    /** Since when the responding agent has seen the node in this state. */
     seenSince: v.nullable(timestamp),
   }),
   since: timestamp,
-  /** null: it is the primary. */
+  /** Null for the current primary. */
   until: v.nullable(timestamp),
-  /** When its Patroni was heard last, where it lost its place by silence. */
+  /** When the primary's Patroni was last seen, if it lost the leader key by timing out. */
   silentSince: v.nullable(timestamp),
 })
 
 const story = v.looseObject({
-  /** Of Patroni, '' for `/`. Earlier releases do not say it. */
+  /** The Patroni namespace; '' for `/`. Absent from older agents. */
   namespace: v.optional(v.string()),
   database: v.string(),
-  /** The newest first. */
+  /** Newest first. */
   terms: v.array(term),
 })
 
@@ -34,7 +34,10 @@ const list = v.looseObject({ databases: v.array(story) })
 
 export const databaseAnswers = { story, list }
 
-/** What people call a database: its scope, with the namespace unless that is the one that Patroni has by itself. */
+/**
+ * Returns a database's display name: its Patroni scope, prefixed with the namespace unless that is
+ * Patroni's default.
+ */
 export function databaseName({
   namespace = 'service',
   database,

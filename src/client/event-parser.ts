@@ -1,4 +1,4 @@
-/** Server-sent events (WHATWG HTML, section 9.2), cut out of the text of a stream. */
+/** A parser for server-sent events (WHATWG HTML, section 9.2). */
 
 export interface StreamedEvent {
   readonly id: string
@@ -6,14 +6,17 @@ export interface StreamedEvent {
   readonly data: string
 }
 
-/** Cuts a stream of text into events, wherever the pieces end. */
+/** Splits a text stream into events, regardless of chunk boundaries. */
 export class EventParser {
   private rest = ''
   private id = ''
   private kind = ''
-  /** Whether the present event has an id. Then it counts without data too: the id says from where to resume. */
+  /**
+   * Whether the current event has an ID. Such an event is emitted even without data, since its ID
+   * is a resume point.
+   */
   private numbered = false
-  /** The data lines of the present event; bounded by what an agent puts into one event. */
+  /** The data lines of the current event. Bounded by the size of an agent's events. */
   private data: string[] = []
 
   feed(text: string): StreamedEvent[] {
@@ -40,7 +43,7 @@ export class EventParser {
     }
   }
 
-  /** An empty line ends an event. What has neither data nor an id is none. */
+  /** Handles the empty line that ends an event. An event with neither data nor an ID is dropped. */
   private end(): StreamedEvent[] {
     const isEvent = this.data.length > 0 || this.numbered
     const arrival = { id: this.id, kind: this.kind, data: this.data.join('\n') }

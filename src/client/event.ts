@@ -1,20 +1,21 @@
-/** An event of an agent: who is meant, who says so, and details by its name. */
+/** The schema of an agent's event. Further fields depend on the kind of event. */
 import * as v from 'valibot'
 import { timestamp } from './parts.js'
 
 export const event = v.objectWithRest(
   {
     /**
-     * RUN-NUMBER. A client that shows the last one goes on after it. Absent from an event `gap`.
+     * RUN-NUMBER. A client passes the last ID that it received to resume after it. A `gap` event
+     * has none.
      */
     id: v.optional(v.string()),
     time: v.optional(timestamp),
     level: v.optional(v.string()),
     event: v.string(),
-    /** The subject. */
+    /** The node that the event is about. */
     node: v.optional(v.string()),
     hostId: v.optional(v.string()),
-    /** Who says so. */
+    /** The agent that emitted the event. */
     agent: v.optional(v.string()),
   },
   v.unknown(),

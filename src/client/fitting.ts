@@ -1,4 +1,4 @@
-/** Names and values as a request carries them. */
+/** Validates and converts the path parameters and bodies of requests. */
 import { described } from '../base/described.js'
 import { ClientError } from './client-error.js'
 import { mistaken } from './mistaken.js'
@@ -8,9 +8,9 @@ import { routes, type Route } from './routes.js'
 type Words = Readonly<Record<string, unknown>>
 
 /**
- * Checks the names that stand in the path, before another row or route would be asked for than the one meant.
+ * Validates the path parameters, so that a request cannot address the wrong row or route.
  *
- * @throws {ClientError} request.unknown, for text that no URL can hold
+ * @throws {ClientError} `request.unknown` for a value that a URL path cannot represent
  */
 export function checkNames(route: Route, given: Words): void {
   const { takesEmptyName }: Declared = routes[route]
@@ -26,15 +26,17 @@ function checkName(name: string, value: unknown, mayBeEmpty: boolean): void {
       `The ${name} must be a string, not ${described(value)}. Using ${JSON.stringify(text)}.`,
     )
   if (text === '' && mayBeEmpty) return
-  // URLs drop the segments `.` and `..`, also where they are percent-encoded, and have no half characters.
+  // URLs drop the segments `.` and `..`, even if percent-encoded, and cannot represent lone
+  // surrogates.
   if (!['', '.', '..'].includes(text) && !/\p{Cs}/u.test(text)) return
   const message = `The ${name} ${JSON.stringify(text)} cannot be used in a URL path.`
   throw new ClientError({ code: 'request.unknown', message, next: `Choose another ${name}.` })
 }
 
 /**
- * What is written of a value. Programs in JavaScript pass more than text and bytes: released clients left that to
- * `fetch`, which takes a Blob or an ArrayBuffer, and makes text of other things.
+ * Converts a value to a request body. JavaScript callers may pass other types than strings and
+ * bytes. For compatibility these are converted as `fetch` does: a Blob or ArrayBuffer gives its
+ * bytes, and other values are stringified.
  */
 export async function valueOf(value: string | Uint8Array): Promise<string | Uint8Array> {
   if (typeof value === 'string' || value instanceof Uint8Array) return value

@@ -1,4 +1,7 @@
-/** Following a stream of server-sent events, from agent to agent or of one alone. */
+/**
+ * Follows a stream of server-sent events, reconnecting to the same agent or failing over to
+ * another.
+ */
 import { isOwnLack, type Agents, type QuestionTo } from './agents.js'
 import { ClientError } from './client-error.js'
 import { EventParser, type StreamedEvent } from './event-parser.js'
@@ -7,40 +10,40 @@ import { pause } from './when-aborted.js'
 
 export interface FollowOptions {
   readonly path: string
-  /** Begin after this id. */
+  /** Resume after this event ID. */
   readonly after?: string | undefined
   readonly signal?: AbortSignal | undefined
   /**
-   * Whether an id means the same to all agents; otherwise only the agent that gave it can go on
-   * after it.
+   * Whether event IDs are valid on all agents. Otherwise only the agent that issued an ID can
+   * resume from it.
    */
   readonly shared: boolean
-  /** The stream is about the first agent that was named: no other is asked. */
+  /** Use only the first configured agent, because the stream is about that agent. */
   readonly own?: true
-  /** Give also events without data: their id says from where a stream can resume. */
+  /** Also yield events without data, whose IDs serve as resume points. */
   readonly all?: boolean | undefined
-  /** A lost connection ends the stream: whoever follows chooses another agent. */
+  /**
+   * Fail on a lost connection instead of reconnecting, so that the caller can choose another agent.
+   */
   readonly once?: true
-  /** Told each time the connection is lost, before it is tried again. */
+  /** Called whenever the connection is lost, before reconnecting. */
   readonly lost?: ((why: ClientError) => void) | undefined
-  /** Milliseconds between attempts. */
+  /** Milliseconds between connection attempts. */
   readonly pause?: number | undefined
-  /** Milliseconds without a word after which an agent is taken to be gone. */
+  /** Milliseconds without data after which the agent is considered gone. */
   readonly silence?: number | undefined
 }
 
-/** An agent is taken to be gone after so long without a word: it says something every 15 s. */
+/** An agent is considered gone after this long without data. It sends a keepalive every 15 s. */
 const SILENCE_MS = 40_000
-/** Until an agent must have begun to answer. */
 const PATIENCE_MS = 5000
-/** Between two attempts to connect. */
 const PAUSE_MS = 200
 
 /**
- * Each event once and in order. Where another agent goes on that does not know the ids of the one
- * before, an arrival `gap` comes first.
+ * Yields each event once and in order. After failing over to an agent that does not know the
+ * previous IDs, it first yields a `gap` event.
  *
- * @throws {ClientError} when nobody answers at first, and for a refusal that stays
+ * @throws {ClientError} if the first connection fails, or on a permanent error
  */
 export async function* follow(
   agents: Agents,
@@ -67,10 +70,10 @@ export async function* follow(
       at = url
       const parser = new EventParser()
       for await (const text of textOf(response, following.silence ?? SILENCE_MS)) {
-        // A stream may outlast all agents that were known when it began.
+        // Keep discovering, because a stream may outlive all agents that were known when it began.
         if (own !== true) void agents.learn(url)
         for (const arrival of parser.feed(text)) {
-          // One piece may have hundreds of events, and whoever follows may take long over each.
+          // One chunk may hold hundreds of events, and the consumer may be slow on each.
           if (isOver(signal)) return
           if (arrival.id !== '') last = arrival.id
           if (arrival.data !== '' || all === true) yield arrival
@@ -84,20 +87,26 @@ export async function* follow(
       if (!passes || at === undefined || following.once === true) throw error
       lost?.(error)
     } finally {
-      // Whoever stops at a gap has not begun to read it.
+      // A consumer that stops at a `gap` event leaves the body unread.
       if (body?.locked === false) body.cancel().catch(() => undefined)
     }
     await pause(following.pause ?? PAUSE_MS, signal)
   }
 }
 
-/** Whether an error may pass by itself: nobody answers, or the agent stops, has no room or is in no ring yet. */
+/**
+ * Whether a retry may succeed: the agent is unreachable, shutting down, overloaded or not in a ring
+ * yet.
+ */
 function isPassing(error: ClientError): boolean {
   const { status } = error
   return status === 0 || status === 408 || status >= 500 || isOwnLack(error)
 }
 
-/** Read again: it may have been aborted meanwhile. */
+/**
+ * A function rather than an inline test, because the signal may have aborted since it was last
+ * checked.
+ */
 function isOver(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true
 }

@@ -1,4 +1,7 @@
-/** A lock that an agent holds for this program, for as long as a stream between them stands. */
+/**
+ * Client-side locks. An agent holds a lock for the client for as long as a streaming response stays
+ * open.
+ */
 import * as v from 'valibot'
 import { parsedJson } from '../base/json.js'
 import { isOwnLack, type Agents } from './agents.js'
@@ -9,52 +12,58 @@ import { linesOf } from './open-text.js'
 import { questionFor } from './question.js'
 import { pause, whenAborted } from './when-aborted.js'
 
-/**
- * The lock is lost after so long without a word of the agent, which says something every 300 ms.
- */
+/** The lock is lost after this long without data. The agent sends a heartbeat every 300 ms. */
 const SILENCE_MS = 1000
 /**
- * Until the agent must have begun to answer: a try without waiting lasts until the voters have
- * answered.
+ * The time within which the response must begin. An attempt with `wait: 0` gets its response only
+ * after the voters have replied.
  */
 const PATIENCE_MS = 15_000
 /**
- * How long giving the lock back may take. The stream ends after that, which tells the agent as
- * well.
+ * The timeout of the release request. The stream is closed afterwards, which also releases the
+ * lock.
  */
 const RETURN_MS = 2000
-/** Agents take a wait of twelve digits at most: 31 years. */
+/**
+ * Agents accept a wait of at most twelve digits, or 31 years. Longer waits are sent as unlimited.
+ */
 const FOR_EVER_MS = 1e12
-/** Agents keep so many bytes of a note, and refuse a path with a very long one. */
+/** Agents store only this much of a note, and reject a URL with a very long one. */
 const NOTE_BYTES = 200
 
 export interface LockWish {
-  /** Milliseconds to wait for it, 0 to try once; for ever where it is absent. */
+  /** Milliseconds to wait for the lock, or 0 to try once. The default is to wait forever. */
   readonly wait?: number | undefined
-  /** What others see of who has it. */
+  /** A description of the holder, shown in lock listings. */
   readonly note?: string | undefined
-  /** Gives up waiting; a lock that was granted stays. */
+  /** Aborts the wait. It does not release a lock that has been granted. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** What whoever waits is told besides. */
+/** Routing options and progress callbacks for one lock request. */
 export interface WaitListener {
-  /** Any agent may be asked, and not only the first that was named. */
+  /** Allow any agent, rather than only the first configured one. */
   readonly anywhere?: true
-  /** Whom of them to ask before all others. */
+  /** The agent to try first. */
   readonly first?: string | undefined
-  /** Milliseconds until an agent must have begun to wait, where that is to be sooner than usual. */
+  /** Milliseconds within which the agent must accept the request, if shorter than the default. */
   readonly timeout?: number | undefined
-  /** The agent has begun to wait: from now on the lock may be had later, whatever breaks. */
+  /** Called once an agent has accepted the request and is waiting for the lock. */
   readonly begun: (url: string) => void
-  /** What is waited for, and again when that changes. If it throws, the stream is cut off. */
+  /** Called with the reason for waiting, and again when it changes. Throwing closes the stream. */
   readonly waits: (said: LockObstacle) => void
 }
 
-/** End what it guards when `signal` aborts, and give it back with `release`. */
+/**
+ * A lock held by this client. Stop the protected work when `signal` aborts, and call `release` when
+ * done.
+ */
 export class HeldLock implements AsyncDisposable {
   readonly name: string
-  /** Grows from grant to grant: a store that keeps the highest refuses whoever came before. */
+  /**
+   * The fencing token. It increases with every grant, so a store that remembers the highest can
+   * reject former holders.
+   */
   readonly token: number
   /** Aborts with the reason when the lock is lost. */
   readonly signal: AbortSignal
@@ -67,7 +76,7 @@ export class HeldLock implements AsyncDisposable {
     this.giveBack = giveBack
   }
 
-  /** Others may have it from now on. */
+  /** Releases the lock, so that others can acquire it. */
   async release(): Promise<void> {
     await this.giveBack()
   }
@@ -77,14 +86,15 @@ export class HeldLock implements AsyncDisposable {
   }
 }
 
-/** Between two agents that are asked to wait. */
+/** The delay before waiting at another agent. */
 const PAUSE_MS = 200
 
 /**
- * Waits for a lock at any agent, and at another one when that goes: whoever waits has lost nothing by it.
+ * Waits for a lock at any agent, and fails over if that agent goes away. This is safe, because a
+ * waiter holds nothing yet.
  *
- * @param timeout of the client
- * @throws {ClientError} lock.held when the time is over, and for other refusals
+ * @param timeout the client's response timeout
+ * @throws {ClientError} `lock.held` on timeout, or another code if the request is rejected
  */
 export async function waitForLock(
   agents: Agents,
@@ -94,7 +104,10 @@ export async function waitForLock(
 ): Promise<HeldLock> {
   const { wait, signal } = wish
   const start = performance.now()
-  /** Agents that were turned to: one that cannot grant locks says so within its stream. Bounded by those that are known. */
+  /**
+   * The agents tried so far; bounded by the known agents. An agent that cannot grant locks reports
+   * that inside its stream, so failover has to happen here.
+   */
   const tried = new Set<string>()
   let first: string | undefined
   for (;;) {
@@ -120,22 +133,27 @@ export async function waitForLock(
   }
 }
 
-/** Whether the stream ended without the lock for a reason of its agent, so that another one may grant it. */
+/**
+ * Whether the stream ended without a grant because of the agent's own condition, so that another
+ * agent may succeed.
+ */
 function isOfAgent(error: unknown): error is ClientError {
   if (!(error instanceof ClientError) || error.status !== 0) return false
   return error.code === 'lock.lost' || isOwnLack(error)
 }
 
 /**
- * Whether it is worth asking once more where all agents were asked. What cuts off a stream before the agent
- * has said what the lock waits for would do so for ever; an agent that says that it stops takes no further request.
+ * Whether to retry after all agents have been tried. A stream that breaks before any `waiting`
+ * message would break again every time. Retrying after `lock.closed` cannot loop, since a stopping
+ * agent accepts no new request.
  */
 function isCutOff({ code }: ClientError, hasWaited: boolean): boolean {
   return code === 'lock.closed' || (code === 'lock.lost' && hasWaited)
 }
 
 /**
- * @throws {ClientError} lock.held when the time is over, and for other refusals
+ * Makes one request for a lock.
+ * @throws {ClientError} `lock.held` on timeout, or another code if the request is rejected
  */
 export async function takeLock(
   agents: Agents,
@@ -165,7 +183,7 @@ export async function takeLock(
     const giveBack = async (): Promise<void> => {
       returned.abort()
       const given = questionFor('DELETE /v1/locks/:name', { name, token })
-      // Where the agent has gone there is nobody to give it back to.
+      // If the lock is already lost, there is nothing to release.
       if (!lost.signal.aborted)
         await agents
           .one(url, given.path, { method: given.method, patience: RETURN_MS })
@@ -182,7 +200,9 @@ export async function takeLock(
   }
 }
 
-/** Resolves with the token, and goes on to listen until the lock is lost or given back. */
+/**
+ * Resolves to the fencing token, then keeps reading the stream until the lock is lost or released.
+ */
 function granted(
   response: Response,
   name: string,
@@ -194,7 +214,7 @@ function granted(
     const lose = (message: string): void => {
       const error = new ClientError({ code: 'lock.lost', message })
       reject(error)
-      // Whoever gave it back knows.
+      // Do not signal a loss after the caller has released the lock.
       if (!returned.aborted) lost.abort(error)
     }
     const hear = async (): Promise<void> => {
@@ -204,7 +224,8 @@ function granted(
         if (said.event === 'waiting') waiting.waits(said)
         if (said.event === 'granted') resolve(said.token)
         if (said.event === 'refused') reject(refusalOf(said))
-        // The stream stays open: its end would say that what the lock guards has ended.
+        // Keep the stream open: closing it would tell the agent that the protected work has
+        // stopped.
         if (said.event === 'lost') lose(said.why)
       }
       lose(`The lock ${name} was lost: the agent closed the connection.`)

@@ -1,6 +1,6 @@
 /**
- * `murmuration-cluster/client`: asks the agents of a cluster from a program that runs none. It needs
- * Node and nothing of the agent.
+ * `murmuration-cluster/client`: a cluster client for applications that do not run an agent. It
+ * needs only Node, and loads none of the agent's code.
  */
 export { Client } from './client.js'
 export type {

@@ -1,6 +1,9 @@
 import type * as v from 'valibot'
 
-/** The fields of an answer that are known: answers may hold more, which no program should lean on. */
+/**
+ * Keeps only the declared fields of a response type. Responses may have more, which applications
+ * should not rely on.
+ */
 export type Known<T> = T extends readonly unknown[]
   ? { [K in keyof T]: Known<T[K]> }
   : T extends object
@@ -8,10 +11,10 @@ export type Known<T> = T extends readonly unknown[]
     : T
 
 /**
- * What an agent says in this shape, before the shape transforms any of it: only the command uses
- * transformed answers.
+ * The type of a response as sent, before the schema's transformations. Only the CLI uses
+ * transformed responses.
  */
 export type AnswerOf<S extends v.GenericSchema> = Known<v.InferInput<S>>
 
-/** The same, whether it may be changed or not. */
+/** A deeply read-only `T`, which accepts both mutable and read-only values. */
 export type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T

@@ -1,4 +1,4 @@
-/** What an agent answers about locks. */
+/** Schemas of the API responses about locks. */
 import * as v from 'valibot'
 import { answers } from './answers.js'
 import { count } from './parts.js'
@@ -13,18 +13,18 @@ const holder = v.looseObject({
 
 const waiting = v.looseObject({
   event: v.literal('waiting'),
-  /** `held`, `majority` and so on. */
+  /** The reason for waiting, such as `held` or `majority` (no quorum of voters). */
   why: v.string(),
   holder: v.nullable(holder),
 })
 
-/** Every 300 ms of a stream that holds locks: the agent is there. */
+/** Sent every 300 ms on a stream that holds locks, to show that the agent is alive. */
 const beat = v.looseObject({ event: v.literal('beat') })
 
-/** Which lock, and the node of the agent that holds it for the client. */
+/** The lock's name, and the node whose agent holds it for the client. */
 const place = { name: v.optional(v.string()), node: v.optional(v.string()) }
 
-/** A line of the stream that holds one lock, beside its beats. */
+/** A message, other than a heartbeat, on the stream that holds a single lock. */
 const line = v.variant('event', [
   waiting,
   v.looseObject({ event: v.literal('refused'), ...answers.error.entries }),
@@ -32,10 +32,10 @@ const line = v.variant('event', [
   v.looseObject({ event: v.literal('lost'), why: v.string() }),
 ])
 
-/** The answer for a lock that a session holds. */
+/** The response when a lock is granted to a session. */
 const granted = v.looseObject({ name: v.string(), token: count, node: v.string() })
 
-/** A line of a session, the stream that holds many locks, beside its beats. */
+/** A message, other than a heartbeat, on a session: a stream that can hold many locks. */
 const session = v.variant('event', [
   v.looseObject({ event: v.literal('session'), session: v.string() }),
   v.looseObject({ event: v.literal('lost'), name: v.string(), token: count, why: v.string() }),
@@ -47,14 +47,14 @@ const held = v.looseObject({
   holder: v.looseObject({ hostId: v.string(), name: v.string() }),
   since: v.string(),
   note: v.string(),
-  /** Agents that wait for it. */
+  /** The number of agents waiting for the lock. */
   waiting: count,
 })
 
-/** `next` is the `after` of the next page; null where this is the last one. */
+/** A page of locks. Pass `next` as `after` to get the next page; it is null on the last page. */
 const list = v.looseObject({ locks: v.array(held), next: v.nullable(v.string()) })
 
-/** A line of the stream that follows locks: the first one has all that are held. */
+/** A message on the stream of lock changes. The first one lists all held locks. */
 const change = v.variant('event', [
   v.looseObject({ event: v.literal('locks'), held: v.array(held), free: v.array(v.string()) }),
   v.looseObject({ event: v.literal('unanswered'), why: v.string() }),
@@ -69,9 +69,9 @@ const sight = v.variant('answers', [
     ...voter,
     token: count,
     holder: v.nullable(holder),
-    /** Milliseconds since it heard the holder. */
+    /** Milliseconds since the voter last received a message from the holder. */
     silence: v.nullable(v.number()),
-    /** Names of nodes. */
+    /** The names of the waiting nodes. */
     waiting: v.array(v.string()),
   }),
 ])

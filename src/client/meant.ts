@@ -1,9 +1,10 @@
 /**
- * The headers by which a client says whom a request is meant for. An address is no identity: a tunnel that is made anew, or a
- * host that is set up again, leads to another agent. An agent for whom a request is not meant refuses it.
+ * Headers that name the intended recipient of a request. An address does not identify an agent: a
+ * recreated tunnel or a reinstalled host may lead to a different one. An agent rejects requests
+ * that are intended for another.
  */
 
-/** The host id of the agent. */
+/** The expected host ID of the agent. */
 export const MEANT_HOST = 'murmur-host-id'
-/** The id of its cluster. */
+/** The expected cluster ID. */
 export const MEANT_CLUSTER = 'murmur-cluster-id'

@@ -1,9 +1,9 @@
-/** The kinds that were warned of; bounded by the calls that warn. */
+/** The kinds of warning already emitted. Bounded by the call sites. */
 const warned = new Set<string>()
 
 /**
- * Tells a program in JavaScript what it passes by mistake, once of each kind. It is a warning and no error: a program
- * that was written against an earlier release goes on with it.
+ * Warns a JavaScript caller about an invalid argument, once per kind. It does not throw, so that
+ * applications written for an earlier release keep working.
  */
 export function mistaken(kind: string, text: string): void {
   if (warned.has(kind)) return

@@ -1,16 +1,19 @@
-/** An answer that stays open, and whose agent may vanish without a word. */
+/**
+ * Reads long-lived responses with an idle timeout, since an agent may vanish without closing the
+ * connection.
+ */
 import { ClientError } from './client-error.js'
 
 type Read = Awaited<ReturnType<ReadableStreamDefaultReader<Uint8Array>['read']>>
 
-/** The text of an answer, piece by piece. @see bytesOf */
+/** Yields the response body as text chunks. See `bytesOf`. */
 export async function* textOf(response: Response, silence: number): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   for await (const bytes of bytesOf(response, silence))
     yield decoder.decode(bytes, { stream: true })
 }
 
-/** The lines of an answer, each once it is whole. @see bytesOf */
+/** Yields the complete lines of the response body. See `bytesOf`. */
 export async function* linesOf(response: Response, silence: number): AsyncGenerator<string> {
   let rest = ''
   for await (const text of textOf(response, silence)) {
@@ -21,10 +24,10 @@ export async function* linesOf(response: Response, silence: number): AsyncGenera
 }
 
 /**
- * The bytes of an answer, piece by piece until the agent ends it.
+ * Yields the response body in chunks until the agent ends it.
  *
- * @param silence milliseconds without a piece after which the agent is taken to be gone
- * @throws {ClientError} agent.silent where the connection breaks
+ * @param silence milliseconds without data after which the agent is considered gone
+ * @throws {ClientError} `agent.silent` if the connection breaks or times out
  */
 export async function* bytesOf(response: Response, silence: number): AsyncGenerator<Uint8Array> {
   const body: ReadableStream<Uint8Array> | null = response.body
@@ -46,7 +49,8 @@ export async function* bytesOf(response: Response, silence: number): AsyncGenera
 function within(read: Promise<Read>, silence: number): Promise<Read> {
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(broken(`The agent sent no data for ${silence} ms.`))
-    // After this process stood still its timers are the first to run: what had come is read before.
+    // After a process pause, timers run before I/O. The second timer lets data that has already
+    // arrived be read first.
     const doubt = setTimeout(() => setTimeout(giveUp), silence)
     read.then(resolve, reject).finally(() => clearTimeout(doubt))
   })

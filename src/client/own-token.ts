@@ -1,6 +1,6 @@
 /**
- * The token that programs of this user show to agents: of the file that MURMUR_TOKEN_FILE names, else
- * of ~/.murmur/token.
+ * The current user's API token, read from the file named by MURMUR_TOKEN_FILE, or else from
+ * ~/.murmur/token.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -14,16 +14,17 @@ export const TOKEN_VARIABLE = 'MURMUR_TOKEN_FILE'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** Where the token of this user is kept. */
 export function tokenPath(env: Environment): string {
   const named = env[TOKEN_VARIABLE] ?? ''
   return named === '' ? join(homedir(), '.murmur', 'token') : named
 }
 
 /**
- * undefined where this user has none. The file is read each time, for tokens are replaced.
+ * Returns the user's API token, or undefined if there is none. The file is read on every call,
+ * because tokens get replaced.
  *
- * @throws {ClientError} where a file that was named is not there, or is damaged
+ * @throws {ClientError} if the file is invalid or unreadable, or was configured explicitly and is
+ *   missing
  */
 export function ownToken(env: Environment): string | undefined {
   const path = tokenPath(env)
@@ -42,11 +43,12 @@ export function ownToken(env: Environment): string | undefined {
 }
 
 /**
- * No such file, or its folder is none, or one that this user may not enter, such as the home folder that `sudo -u` leaves in
- * the environment. `instanceof Error` would miss errors of Node in a `vm` context, such as that of Jest.
+ * Whether the file is missing or its directory is inaccessible, like the home directory that
+ * `sudo -u` leaves in the environment. Avoids `instanceof Error`, which fails for Node's errors in
+ * a `vm` context such as Jest's.
  */
 function isAbsence(error: unknown, path: string): boolean {
   const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : ''
-  // A file that is there and may not be read is told of.
+  // A file that exists but is unreadable must be reported.
   return code === 'ENOENT' || code === 'ENOTDIR' || (code === 'EACCES' && !existsSync(path))
 }

@@ -1,4 +1,4 @@
-/** What the shapes of requests and answers have in common. */
+/** Building blocks shared by the request and response schemas. */
 import * as v from 'valibot'
 
 export const count = v.pipe(v.number(), v.integer(), v.minValue(0))
@@ -18,7 +18,10 @@ const messagePart = v.union([
   v.object({ setting: v.string(), value: v.exactOptional(v.string()) }),
 ])
 
-/** What to do next, beside the same as text in `next`. An agent of an earlier release has only the text. */
+/**
+ * Advice as structured steps, alongside the same advice as text in `next`. Older agents send only
+ * the text.
+ */
 export const steps = v.optional(
   v.array(
     v.looseObject({
@@ -28,16 +31,19 @@ export const steps = v.optional(
       saysParts: v.optional(v.pipe(v.array(messagePart), v.readonly())),
       /** The instruction of a manual step. */
       how: v.optional(v.string()),
-      /** The words of a command, where it is one. */
+      /** The command-line arguments, if the step is a command. */
       argv: v.optional(v.array(v.string())),
     }),
   ),
 )
 
-/** Why a node must not stop. */
+/** The reasons why a node is not safe to stop. */
 export const reasons = v.array(v.looseObject({ code: v.string(), what: v.string() }))
 
-/** As `v.record`, which leaves out `prototype`, `constructor` and `__proto__`: people choose these names too. */
+/**
+ * Like `v.record`, but keeps the keys `prototype`, `constructor` and `__proto__`, which users may
+ * choose as names.
+ */
 export function dictionary<Key extends v.GenericSchema<string>, Value extends v.GenericSchema>(
   key: Key,
   value: Value,

@@ -1,10 +1,13 @@
-/** What a client sends for a route, and gets: names, bodies and answers follow from its declaration. */
+/**
+ * Derives the request and response types of each route from its declaration, and builds HTTP
+ * requests.
+ */
 import * as v from 'valibot'
 import type { Fixed, AnswerOf } from './known.js'
 import type { Declared, Other, Shape } from './route.js'
 import { routes, type Route, type Routes } from './routes.js'
 
-/** The names in a path: `key` of `/v1/facts/:key`. */
+/** The parameter names in a path, such as `key` for `/v1/facts/:key`. */
 export type Named<P> = P extends `${string}:${infer N}/${infer More}`
   ? N | Named<`/${More}`>
   : P extends `${string}:${infer N}`
@@ -13,7 +16,7 @@ export type Named<P> = P extends `${string}:${infer N}/${infer More}`
 
 type Value = string | number | boolean | undefined
 
-/** What stands in the path, in the query and in the body. */
+/** The path parameters, query parameters and body of a route. */
 export type RouteInput<R extends Route> = Readonly<Record<Named<R>, string>> &
   (Routes[R] extends { readonly query: infer Q } ? { readonly [N in keyof Q]?: Value } : unknown) &
   (Routes[R] extends { readonly body: infer B } ? Body<B> : unknown)
@@ -28,7 +31,7 @@ type Body<B> = B extends Shape
 
 type Answers<R extends Route> = Routes[R]['answers']
 
-/** The shape of the JSON with which a route answers where it does what it is asked for. */
+/** The schema of a route's successful JSON response. */
 export type AnswerShape<R extends Route> = Extract<
   Answers<R> extends { readonly 200: infer A }
     ? A extends readonly unknown[]
@@ -42,7 +45,7 @@ export type AnswerShape<R extends Route> = Extract<
 
 export type RouteAnswer<R extends Route> = AnswerOf<AnswerShape<R>>
 
-/** The shape of each event or line of a stream. */
+/** The schema of each event or line of a streaming route. */
 export type ItemShape<R extends Route> =
   Answers<R> extends {
     readonly 200: { readonly media: string; readonly of: infer S extends Shape }
@@ -54,11 +57,14 @@ export interface ApiQuestion {
   readonly method: string
   readonly path: string
   readonly body?: string | Uint8Array
-  /** Statuses that are no refusals. */
+  /** The HTTP statuses that are regular responses rather than errors. */
   readonly answers: readonly number[]
 }
 
-/** Names in the path take their places there, and the others go to the query; undefined ones nowhere. */
+/**
+ * Builds the request for a route. Inputs named in the path are substituted there, the rest go into
+ * the query, and undefined ones are omitted.
+ */
 export function questionFor<R extends Route>(route: R, given: RouteInput<R>): ApiQuestion
 export function questionFor(
   route: Route,
@@ -83,7 +89,10 @@ export function questionFor(
   return { ...asked, body: isRaw ? body : JSON.stringify(body) }
 }
 
-/** What an answer is checked by: anything where none is declared. @param status of HTTP */
+/**
+ * Returns the schema of a route's response, or one that accepts anything if none is declared.
+ * @param status the HTTP status
+ */
 export function shapeOf<R extends Route>(route: R, status?: number): AnswerShape<R>
 export function shapeOf(route: Route, status?: number): Shape {
   const { answers }: Declared = routes[route]
@@ -92,7 +101,7 @@ export function shapeOf(route: Route, status?: number): Shape {
   return v.unknown()
 }
 
-/** What each event or line of a stream is checked by. */
+/** Returns the schema of each event or line of a streaming route. */
 export function itemOf<R extends Route>(route: R): ItemShape<R>
 export function itemOf(route: Route): Shape {
   const { answers }: Declared = routes[route]

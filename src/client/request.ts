@@ -1,4 +1,7 @@
-/** One request to one agent: the package, the command and the page of the dashboard ask by this alone. */
+/**
+ * Sends one HTTP request to one agent. The client, the CLI and the dashboard all go through this
+ * file.
+ */
 import * as v from 'valibot'
 import { parsedJson } from '../base/json.js'
 import { anySignal } from './any-signal.js'
@@ -6,7 +9,7 @@ import { answers } from './answers.js'
 import { ClientError, refusalOf } from './client-error.js'
 import { textOf } from './open-text.js'
 
-/** `fetch` for one agent: the path begins at its root. */
+/** A `fetch` bound to one agent. Paths are relative to the agent's root URL. */
 export type Via = (path: string, init: Init) => Promise<Response>
 
 export interface Init extends Pick<RequestOptions, 'method' | 'headers' | 'body'> {
@@ -18,20 +21,26 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array
   readonly signal?: AbortSignal | undefined
-  /** Milliseconds until the agent must have begun to answer. */
+  /** Milliseconds within which the response must begin. */
   readonly patience?: number
-  /** Statuses that are answers and no refusals, also above 299. */
+  /** HTTP statuses that are regular responses rather than errors, even if above 299. */
   readonly answers?: readonly number[]
-  /** Wait for all of the answer: an agent may end within it, and another one may then be asked. */
+  /**
+   * Read the whole body before returning, so that the caller can fail over if the agent dies
+   * mid-response.
+   */
   readonly whole?: true
 }
 
-/** What `fetch` says of a port that is reserved for another protocol, such as 10080. It has no code for that. */
+/**
+ * The message with which `fetch` rejects a port reserved for another protocol, such as 10080. It
+ * has no error code.
+ */
 const BAD_PORT = 'bad port'
 
 /**
- * Errors of a connection that never stood, beside those of the system's `connect`: the agent has
- * heard nothing.
+ * Errors, besides those of the `connect` system call, that mean no connection was established and
+ * so nothing was sent.
  */
 const UNHEARD: readonly string[] = [
   ...['ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', BAD_PORT],
@@ -42,8 +51,9 @@ const UNHEARD: readonly string[] = [
 ]
 
 /**
- * @param url for the words of errors
- * @throws {ClientError} for a refusal, and where nobody answers; the reason of the signal that ended it
+ * @param url the agent's URL, for error messages
+ * @throws {ClientError} if the agent rejects the request or does not respond; the signal's reason
+ *   if it aborts
  */
 export async function request(
   url: string,
@@ -61,7 +71,7 @@ export async function request(
       throw refusal(url, status, await jsonIn(response).catch(() => undefined))
     if (ok && whole !== true) return response
     const text = await textIn(response)
-    // An agent without room refuses with 503 also where that is an answer of the route.
+    // An overloaded agent rejects with 503, even on routes where 503 is also a regular response.
     if (!ok && v.is(answers.error, parsedJson(text))) throw refusal(url, status, parsedJson(text))
     return new Response(text || null, { status })
   } catch (error) {
@@ -71,10 +81,13 @@ export async function request(
   }
 }
 
-/** Longest silence within an answer, in milliseconds: an agent that stands still may never end it. */
+/** The longest gap allowed within a response body. A paused agent might never finish it. */
 const SILENCE_MS = 10_000
 
-/** The JSON of an answer; undefined where it has none. @throws {ClientError} agent.silent */
+/**
+ * Parses the response body. Returns undefined if it is not JSON.
+ * @throws {ClientError} `agent.silent` if the connection breaks
+ */
 export async function jsonIn(response: Response): Promise<unknown> {
   return parsedJson(await textIn(response))
 }
@@ -85,7 +98,7 @@ async function textIn(response: Response): Promise<string> {
   return text
 }
 
-/** What was answered in place of what was asked for. */
+/** Converts an error response to a `ClientError`. */
 export function refusal(url: string, status: number, body: unknown): ClientError {
   const read = v.safeParse(answers.error, body)
   if (!read.success) {
@@ -95,7 +108,10 @@ export function refusal(url: string, status: number, body: unknown): ClientError
   return refusalOf(read.output, status)
 }
 
-/** Nothing was answered. */
+/**
+ * Converts a transport failure: `agent.absent` if the request was certainly not sent, otherwise
+ * `agent.silent`.
+ */
 export function unanswered(url: string, error: unknown): ClientError {
   const causes = causesOf(error)
   const codes = causes.map(({ code }) => code)
@@ -112,11 +128,11 @@ export function unanswered(url: string, error: unknown): ClientError {
 
 interface Cause {
   readonly code: string
-  /** What the system was asked for. */
+  /** The system call that failed, if any. */
   readonly syscall: unknown
 }
 
-/** The innermost ones: a name with several addresses fails once for each. */
+/** Returns the innermost causes. A hostname with several addresses fails once for each. */
 function causesOf(error: unknown): Cause[] {
   if (typeof error !== 'object' || error === null) return []
   if ('errors' in error && Array.isArray(error.errors)) return error.errors.flatMap(causesOf)

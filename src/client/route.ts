@@ -1,16 +1,20 @@
-/** How a route is declared: what its agent, its clients and the description of the API follow from. */
+/**
+ * The form of a route declaration, from which the agent's server, its clients and the OpenAPI
+ * description are derived.
+ */
 import type * as v from 'valibot'
 
 export type Shape = v.GenericSchema
 
 /**
- * What a token admits to: `rows` is for programs (rows, locks, copies), `operate` for whoever
- * changes the ring or ends agents. Both read too, and neither includes the other.
+ * The roles of an API token. `rows` is for applications (rows, locks, data plane tasks); `operate`
+ * is for changing the ring and stopping agents. Both include `read`, and neither includes the
+ * other.
  */
 export const ROLES = ['read', 'rows', 'operate'] as const
 export type Role = (typeof ROLES)[number]
 
-/** A body that is no JSON, or that the handler of the route reads by itself. */
+/** A body that is not JSON, or that the route's handler parses itself. */
 export interface Other {
   readonly media:
     | 'application/json'
@@ -19,34 +23,43 @@ export interface Other {
     | 'application/octet-stream'
     | 'text/html'
     | 'text/plain'
-  /** The shape of the JSON, or of each event or line. */
+  /** The schema of the JSON body, or of each event or line. */
   readonly of?: Shape
 }
 
 type Body = Shape | Other
 
 export interface Declared {
-  /** The method of the client that asks it. */
+  /** The name of the client method that calls this route. */
   readonly name: string
   readonly does: string
-  /** See `whomOf`. `anyone` asks for no token: such a route says nothing that matters. */
+  /**
+   * The required role; see `whomOf` for the default. `anyone` needs no token, and is for routes
+   * that reveal nothing sensitive.
+   */
   readonly whom?: Role | 'anyone'
-  /** Parameters of the query. */
+  /** The query parameters. */
   readonly query?: Readonly<Record<string, Shape>>
-  /** Parameters that are taken too, and mean nothing there. */
+  /** Query parameters that are accepted but have no effect. */
   readonly ignores?: readonly string[]
-  /** A parameter that is not known is refused, as by every route that changes something. */
+  /** Reject unknown query parameters, as every mutating route does. */
   readonly exact?: true
-  /** A name in its path may be empty: the handler then says what a name may be. */
+  /** A path parameter may be empty, so that the handler can explain which names are valid. */
   readonly takesEmptyName?: true
   readonly body?: Body
-  /** How a body of another shape is refused: the code, what cannot be read, and what to do next. */
+  /** The error for an invalid body: its code, what could not be parsed, and advice. */
   readonly malformed?: readonly [code: string, what: string, next: string]
-  /** By HTTP status; none: without a body. Refusals have one shape everywhere. */
+  /**
+   * The response bodies by HTTP status; an empty array means no body. Error responses have the same
+   * schema on all routes.
+   */
   readonly answers: Readonly<Record<number, Body | readonly Body[]>>
 }
 
-/** Whom a route admits: unless it says so itself, what GET gives is for readers, and all else for operators. */
+/**
+ * Returns the role that a route requires. Unless declared, it is `read` for GET and `operate`
+ * otherwise.
+ */
 export function whomOf(route: string, { whom }: Declared): Role | 'anyone' {
   return whom ?? (route.startsWith('GET ') ? 'read' : 'operate')
 }

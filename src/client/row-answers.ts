@@ -1,4 +1,4 @@
-/** What an agent answers about rows. */
+/** Schemas of the API responses about rows. */
 import * as v from 'valibot'
 import { answers } from './answers.js'
 
@@ -6,7 +6,10 @@ const ofRow = {
   keyspace: v.string(),
   key: v.string(),
   level: v.string(),
-  /** The latest moment that the agent saw: a write that says it comes after it. */
+  /**
+   * The latest timestamp that the agent has observed. A write that passes it as `seen` is ordered
+   * after it.
+   */
   seen: v.nullable(v.string()),
 }
 
@@ -14,9 +17,9 @@ const version = {
   found: v.boolean(),
   value: v.nullable(v.string()),
   encoding: v.picklist(['utf8', 'base64']),
-  /** null where there never was a row. */
+  /** The write timestamp, or null if the row has never existed. */
   stamp: v.nullable(v.string()),
-  /** NAME:TOKEN of the lock that guards it. */
+  /** The lock that protects the row and its fencing token, as NAME:TOKEN. */
   fence: v.optional(v.string()),
 }
 
@@ -29,9 +32,9 @@ const replicas = v.looseObject({
     v.looseObject({
       hostId: v.string(),
       name: v.string(),
-      /** Why nothing is known of its version, null where it is. */
+      /** Why the replica's version is unknown, or null if it is known. */
       why: v.nullable(v.string()),
-      /** Whether no replica that answered has a newer version. */
+      /** Whether no responding replica has a newer version. */
       newest: v.boolean(),
       ...version,
     }),
@@ -41,13 +44,13 @@ const replicas = v.looseObject({
 const written = v.looseObject({
   ...ofRow,
   stamp: v.string(),
-  /** Replicas that are down or refused it. */
+  /** The replicas that were down or rejected the write. */
   missed: v.array(v.string()),
 })
 
 const batch = v.looseObject({
   results: v.array(v.union([row, written, answers.error])),
-  /** The time by the clock that stamps writes. Absent from earlier releases. */
+  /** The current time of the clock that timestamps writes. Absent from older agents. */
   seen: v.optional(v.string()),
 })
 

@@ -1,4 +1,4 @@
-/** The lines of a snapshot, as an agent sends it and a file keeps it. */
+/** Schemas of the JSON lines of a snapshot, as an agent streams them and a file stores them. */
 import * as v from 'valibot'
 import { dictionary } from './parts.js'
 
@@ -9,9 +9,12 @@ const head = v.looseObject({
   at: v.string(),
   epoch: v.number(),
   members: v.number(),
-  /** Nodes whose rows came from others. */
+  /** The nodes that were down, whose rows were read from other replicas. */
   away: v.array(v.string()),
-  /** Keyspaces of which rows may be missing, because too few of their nodes were there; not in earlier files. */
+  /**
+   * Keyspaces that may be missing rows, because too few replicas were available. Absent from older
+   * files.
+   */
   short: v.optional(v.array(v.string()), []),
   keyspaces: v.array(
     v.looseObject({ name: v.string(), replication: dictionary(v.string(), v.string()) }),
@@ -19,10 +22,16 @@ const head = v.looseObject({
   config: v.record(v.string(), v.string()),
 })
 
-/** The line behind the rows of a whole one, or why it ends before. Released commands refuse any further field. */
+/**
+ * The line after the rows: the row count, or the error that ended the snapshot early. Released CLIs
+ * reject any additional field.
+ */
 const end = v.union([v.strictObject({ rows: v.number() }), v.strictObject({ error: v.string() })])
 
-/** Further keyspaces as in the head, found by their damaged rows. It stands behind the end, where released commands do not read. */
+/**
+ * Further incomplete keyspaces, discovered through corrupt rows. This line follows the trailer,
+ * where released CLIs stop reading.
+ */
 const short = v.looseObject({ short: v.array(v.string()) })
 
 const row = v.union([

@@ -1,16 +1,18 @@
 /**
- * Text files as people save them and as their shells write them: with a byte-order mark or none, in
- * UTF-8 or UTF-16, with the line ends of any system, and with lines that were added in another encoding
- * than the file has, as `>>` of Windows PowerShell adds them. Any other encoding cannot be told from its
- * neighbours by its bytes, and a wrong guess would garble names: so it is refused, and the likely one is
- * named.
+ * Decodes text files as editors and shells write them: UTF-8 or UTF-16, with or without a
+ * byte-order mark, with any line endings, and even with lines appended in a different encoding, as
+ * `>>` does in Windows PowerShell. Other encodings cannot be distinguished reliably, and a wrong
+ * guess would garble names, so they are rejected with a hint at the likely one.
  */
 import { createReadStream } from 'node:fs'
 import { StringDecoder } from 'node:string_decoder'
 
 export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
-/** By the mark at its start, or by the zeros beside each letter; UTF-8 where nothing speaks. */
+/**
+ * Detects the encoding from the byte-order mark, or from the zero bytes of UTF-16. The default is
+ * UTF-8.
+ */
 export function encodingOf(start: Uint8Array): Encoding {
   const [a, b, c, d] = start
   if (a === 0xff && b === 0xfe) return 'utf-16le'
@@ -21,10 +23,10 @@ export function encodingOf(start: Uint8Array): Encoding {
 }
 
 /**
- * The text, its lines ended by `\n`.
+ * Decodes a file and normalizes its line endings to line feeds.
  *
- * @param most bytes that it may have
- * @throws {TypeError} whose message says what it is instead
+ * @param most the maximum size in bytes
+ * @throws {TypeError} with a message that explains why the file is not valid text
  */
 export function textOf(bytes: Uint8Array, most = Infinity): string {
   if (bytes.length > most) throw new TypeError(`it is larger than ${most} bytes.`)
@@ -37,16 +39,16 @@ export function textOf(bytes: Uint8Array, most = Infinity): string {
       throw new TypeError(`${notText(part, encoding, above)} Save it as UTF-8.`)
     }
   }
-  // Each stretch may have a mark of its own.
+  // Each segment may have its own byte-order mark.
   return text.replace(/\r\n?/g, '\n').replace(/^\ufeff/gm, '')
 }
 
-/** Whether lines were added to it in another encoding than it begins with. */
+/** Whether the file has lines in a different encoding from the one that it starts with. */
 export function isMixed(bytes: Uint8Array): boolean {
   return stretchesOf(bytes).length > 1
 }
 
-/** The first bytes of a file or a pipe, so many at most. */
+/** Reads up to `most` bytes from the start of a file or pipe. */
 export async function beginningOf(path: string, most: number): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [] // at most `most` bytes
   for await (const piece of createReadStream(path, { end: most - 1 }))
@@ -54,7 +56,7 @@ export async function beginningOf(path: string, most: number): Promise<Uint8Arra
   return Buffer.concat(pieces)
 }
 
-/** A line to be added to a text file, in the encoding in which that ends. */
+/** Encodes a line for appending to a file, in the encoding of the file's last lines. */
 export function lineFor(held: Uint8Array, line: string): Uint8Array {
   const gap = held.length === 0 || textOf(held).endsWith('\n') ? '' : '\n'
   const encoding = stretchesOf(held).at(-1)?.encoding ?? 'utf-8'
@@ -62,7 +64,10 @@ export function lineFor(held: Uint8Array, line: string): Uint8Array {
   return encoding === 'utf-16be' ? bytes.swap16() : bytes
 }
 
-/** What nobody sees in an editor and no parser takes for a space, for the end of a complaint. */
+/**
+ * Returns a suffix for an error message if the text has a space that is invisible in editors and
+ * that parsers do not treat as whitespace.
+ */
 export function invisibleIn(text: string): string {
   const line =
     text.split('\n').findIndex((each) => /[\u00a0\u200b\u2028\u2029\ufeff]/.test(each)) + 1
@@ -73,7 +78,7 @@ export function invisibleIn(text: string): string {
 
 const LINE_END = /\r\n?|\n/
 
-/** Lines after each other in one encoding. */
+/** Consecutive lines in one encoding. */
 interface Stretch {
   readonly encoding: Encoding
   readonly part: Uint8Array
@@ -90,14 +95,17 @@ function stretchesOf(bytes: Uint8Array): readonly Stretch[] {
   return found
 }
 
-/** Where UTF-16 begins: by a mark, or by the zeros of two letters. */
+/**
+ * Returns the offset at which UTF-16 begins, detected by its byte-order mark or the zero bytes of
+ * two characters.
+ */
 function endOfBytes(bytes: Uint8Array): number {
   for (let at = 1; at + 4 <= bytes.length; at++)
     if (isForeign(bytes, at) && encodingOf(bytes.subarray(at)) !== 'utf-8') return at
   return bytes.length
 }
 
-/** Where a line begins that is none of UTF-16. */
+/** Returns the offset of the first line that is not UTF-16. */
 function endOfPairs(bytes: Uint8Array, encoding: Encoding): number {
   const [first, second] = encoding === 'utf-16le' ? [NEW_LINE, 0] : [0, NEW_LINE]
   for (let at = 0; at + 2 < bytes.length; at += 2)
@@ -109,8 +117,8 @@ function endOfPairs(bytes: Uint8Array, encoding: Encoding): number {
 const NEW_LINE = 0x0a
 
 /**
- * Whether whole lines of UTF-8 come first, up to the end or to the next UTF-16. A line of UTF-16 has a
- * zero in its own end, and hardly ever bytes before it that are lines of text.
+ * Whether the bytes start with complete UTF-8 lines, up to their end or the next UTF-16 segment. A
+ * UTF-16 line is hardly ever mistaken for one, because its own terminator contains a zero byte.
  */
 function beginsWithBytes(bytes: Uint8Array): boolean {
   const end = bytes.findIndex((_, at) => isForeign(bytes, at))
@@ -124,12 +132,14 @@ function beginsWithBytes(bytes: Uint8Array): boolean {
   }
 }
 
-/** What UTF-8 never has in a text: a zero, or a byte of the marks of UTF-16. */
+/**
+ * Whether the bytes at `at` cannot be UTF-8 text: a zero, or a byte of a UTF-16 byte-order mark.
+ */
 function isForeign(bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 0 || bytes[at + 1] === 0 || (bytes[at] ?? 0) >= 0xfe
 }
 
-/** @param above lines before these */
+/** @param above the number of lines before these bytes */
 function notText(bytes: Uint8Array, encoding: Encoding, above: number): string {
   if (encoding !== 'utf-8') return 'it starts as UTF-16 but is not valid UTF-16.'
   if (bytes.subarray(0, 1024).includes(0)) return 'it is not a text file.'
@@ -137,16 +147,17 @@ function notText(bytes: Uint8Array, encoding: Encoding, above: number): string {
   return `line ${line} is not valid UTF-8; it is probably ${likelyEncoding(bytes)}.`
 }
 
-/** Western text has single accents; whole words of such bytes are of other scripts. */
+/** Western text has isolated non-ASCII bytes; runs of them indicate another script. */
 function likelyEncoding(bytes: Uint8Array): string {
   if (/[\x80-\xff]{3}/.test(Buffer.from(bytes).toString('latin1')))
     return 'a legacy encoding such as Windows-1251, GBK or Shift JIS'
-  // Where ISO 8859-1 has control characters, Windows has quotes, dashes and the euro.
+  // Windows-1252 has quotes, dashes and the euro sign in the range where ISO 8859-1 has control
+  // characters.
   const isWindows = bytes.some((byte) => byte >= 0x80 && byte < 0xa0)
   return isWindows ? 'Windows-1252' : 'ISO 8859-1'
 }
 
-/** The first line that does not come back as it was. */
+/** Returns the number of the first line that does not survive a round trip through UTF-8. */
 function firstStrangeLine(bytes: Uint8Array): number {
   const lines = Buffer.from(bytes).toString('latin1').split(LINE_END)
   const isWhole = (line: string): boolean => {

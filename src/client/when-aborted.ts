@@ -1,9 +1,10 @@
 /**
- * Listening to signals of the program around. Node warns of a leak from the eleventh listener of one signal on, and a
- * program may well give the signal of its end to a hundred calls: here they share one listener.
+ * Subscribes to the application's abort signals. Node warns of a leak at the eleventh listener on a
+ * signal, and an application may pass its shutdown signal to hundreds of calls, so all calls share
+ * one listener.
  */
 
-/** Those who listen to one signal; bounded by the calls under way. */
+/** The subscribers of one signal. Bounded by the calls in flight. */
 interface Listeners {
   readonly calls: Set<() => void>
   readonly tell: () => void
@@ -12,9 +13,9 @@ interface Listeners {
 const listening = new WeakMap<AbortSignal, Listeners>()
 
 /**
- * Calls once the signal aborts.
+ * Calls `then` when the signal aborts.
  *
- * @returns ends that; a signal that nobody listens to is left without a listener
+ * @returns a function that unsubscribes. The shared listener is removed with the last subscriber.
  */
 export function whenAborted(signal: AbortSignal, then: () => void): () => void {
   const { calls, tell } = listening.get(signal) ?? listenTo(signal)
@@ -38,7 +39,7 @@ function listenTo(signal: AbortSignal): Listeners {
   return listeners
 }
 
-/** Resolves after so many milliseconds, or as soon as the signal aborts. */
+/** Resolves after `millis`, or as soon as the signal aborts. */
 export function pause(millis: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve()

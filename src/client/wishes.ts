@@ -1,4 +1,4 @@
-/** The bodies of requests, as the agent takes them: a field that is not known here is refused. */
+/** Schemas of the API's request bodies. Unknown fields are rejected. */
 import * as v from 'valibot'
 import { dictionary } from './parts.js'
 
@@ -54,13 +54,13 @@ const change = v.variant('kind', [
   }),
   v.strictObject({
     kind: v.literal('upgrade'),
-    /** The highest that the asked agent knows, unless it is given. */
+    /** The target feature level. The default is the highest that the receiving agent supports. */
     features: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
     dry: flag,
   }),
 ])
 
-/** Most seeds of one request: an agent keeps no more. */
+/** An agent stores no more seeds than this. */
 const SEEDS_MAX = 64
 
 const join = v.strictObject({
@@ -69,7 +69,6 @@ const join = v.strictObject({
 
 const repair = v.strictObject({ keyspace: v.optional(v.string()) })
 
-/** Most rows of one batch. */
 export const BATCH_MAX = 1000
 
 const pairs = <S extends v.GenericSchema<string>>(value: S) =>
@@ -81,14 +80,15 @@ const batch = v.union([
   v.strictObject({ put: pairs(v.string()), encoding: v.optional(v.literal('utf8'), 'utf8') }),
   v.strictObject({ put: pairs(v.pipe(v.string(), v.base64())), encoding: v.literal('base64') }),
   v.strictObject({ get: keys }),
-  // Apart from `put`, where null would do as well: JSON has null also for what a program forgot to set.
+  // A separate form, rather than `put` with null, because a value that an application forgot to set
+  // also becomes null in JSON.
   v.strictObject({ delete: keys }),
 ])
 
-/** Of the replicas with whom a store was to compare, those that answered it. */
+/** The result of a repair comparison: the replicas that responded to the data plane. */
 const comparison = v.strictObject({ reached: v.array(v.string()) })
 
-/** The epoch by which a store serves from now on. */
+/** The epoch that an external data plane serves from now on. */
 const serving = v.strictObject({ epoch: v.pipe(v.number(), v.integer(), v.minValue(1)) })
 
 const text = v.pipe(v.string(), v.maxBytes(255))
@@ -101,7 +101,7 @@ const page = v.pipe(
 )
 
 const serviceFields = v.strictObject({
-  /** One part of a DNS name, for services are found by names. */
+  /** Must be a valid DNS label, because services are discovered by name. */
   name: v.pipe(
     v.string(),
     v.regex(
@@ -110,7 +110,7 @@ const serviceFields = v.strictObject({
     ),
   ),
   port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
-  /** Where it is reached, if not at the host of its agent. */
+  /** The service's host, if it differs from its agent's. */
   host: v.optional(
     v.pipe(
       v.string(),
@@ -123,17 +123,23 @@ const serviceFields = v.strictObject({
   ),
   tags: v.optional(v.pipe(v.array(text), v.maxLength(32)), []),
   texts: v.optional(v.pipe(dictionary(text, text), v.maxEntries(32)), {}),
-  /** A page at its host that answers from 200 to 399 while it is well: /health, or :8008/health at another port. */
+  /**
+   * A health check path that returns a status from 200 to 399 while the service is healthy:
+   * /health, or :8008/health for another port.
+   */
   http: v.optional(page),
-  /** The same by HTTPS, in place of `http`. Its certificate is not looked at: nothing secret is sent. */
+  /** Like `http`, but over HTTPS. The certificate is not verified, since nothing secret is sent. */
   https: v.optional(page),
   /** Seconds between two checks. */
   every: v.optional(seconds, 5),
-  /** Seconds after which it fails unless it has said that it is well. */
+  /** A TTL check: the service fails unless it reports itself healthy within this many seconds. */
   heartbeat: v.optional(seconds),
 })
 
-/** The fields alone take more, for they also read what an agent has stored. An address of IPv6 has two colons at least. */
+/**
+ * Adds a check that `serviceFields` omits, because that schema also reads definitions that an agent
+ * has already stored. One colon means HOST:PORT; an IPv6 address has at least two.
+ */
 const service = v.pipe(
   serviceFields,
   v.forward(
@@ -145,13 +151,19 @@ const service = v.pipe(
   ),
 )
 
-/** What a service says of itself, or an operator of it. One that drains does so until it has `resumed`, or is started again. */
+/**
+ * A health report from a service or an operator. A draining service stays so until it is `resumed`
+ * or restarted.
+ */
 const health = v.strictObject({
   state: v.picklist(['up', 'failing', 'draining', 'resumed']),
   words: v.optional(text, ''),
 })
 
-/** Whoever asks for more than a route does is to know it: such a body has no field. */
+/**
+ * The body of a route that takes none. Fields are rejected, so that a caller notices that they
+ * would have no effect.
+ */
 const nothing = v.nullish(v.strictObject({}))
 
 export const wishes = {
@@ -159,8 +171,8 @@ export const wishes = {
   ...{ service, health },
 } as const
 
-/** A change of the ring, as operators wish it. */
+/** A ring change as an operator requests it. */
 export type ChangeBody = v.InferInput<typeof change>
 
-/** A service to be told of: see docs/services.md. */
+/** The definition of a service to register; see docs/services.md. */
 export type ServiceWish = v.InferInput<typeof service>

@@ -1,7 +1,7 @@
 /**
- * The cluster's own settings: they stand in the record, so they are the same on all nodes and
- * change for all at one epoch. The record holds what differs from the defaults. Beside them stand settings that users name,
- * such as the schema version of what runs on the cluster.
+ * Cluster-wide settings. They are stored in the ring record, so they are the same on all nodes and
+ * change at one epoch. The record holds only values that differ from the defaults, plus custom
+ * settings defined by users, such as an application's schema version.
  */
 import { command } from '../base/message.js'
 import { settle, type Declarations, type Values } from '../base/settings.js'
@@ -64,12 +64,12 @@ export const clusterSettings = {
 
 export type ClusterSettings = Values<typeof clusterSettings>
 
-/** Settings by the list of entries that they were read from: several records may share one list. */
+/** Keyed by the list of entries, which several records may share. */
 const read = new WeakMap<readonly ConfigEntry[], ClusterSettings>()
 
 /**
- * The settings that a record names, and the defaults of all others. An entry that this version does not
- * know, or cannot take, is ignored.
+ * Returns the settings in a record's entries, with defaults for the rest. Unknown and invalid
+ * entries are ignored.
  */
 export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
   const held = read.get(entries)
@@ -83,25 +83,28 @@ export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
   return values
 }
 
-/** Why a setting cannot have this value, if so. @param value '' restores the default */
+/**
+ * Returns an error message if the value is invalid for the setting.
+ * @param value '' restores the default
+ */
 export function problemOf(name: string, value: string): string | undefined {
   const given = value === '' ? undefined : value
   return settle(clusterSettings, { [name]: given }).problems[0]?.says
 }
 
-/** The one text of a value: `1.10` and `1.1` must not make different records. */
+/** Returns the canonical form of a value, so that `1.10` and `1.1` produce the same record. */
 export function canonicalValue(name: string, value: string): string {
   const given = value === '' ? undefined : value
   const { values } = settle<Declarations>(clusterSettings, { [name]: given })
   return String(values[name])
 }
 
-// ---- Settings that users name themselves ----
+// ---- Custom settings ----
 
-/** The prefix of their names; the cluster's own settings never begin with it. */
+/** No built-in setting starts with this prefix. */
 const OWN = 'app.'
 
-/** Values by name, `app.` included. */
+/** Custom settings by name, including the `app.` prefix. */
 export type OwnSettings = Readonly<Record<string, string>>
 
 export function isOwn(name: string): boolean {
@@ -117,7 +120,10 @@ export function ownSettingsIn(entries: readonly ConfigEntry[]): OwnSettings {
   return Object.fromEntries(own.map(({ name, value }) => [name, value]))
 }
 
-/** Names of those that are set, changed or unset between two records, in order. */
+/**
+ * Returns the sorted names of the custom settings that were set, changed or unset between two
+ * records.
+ */
 export function ownChanges(
   before: readonly ConfigEntry[],
   after: readonly ConfigEntry[],

@@ -34,20 +34,16 @@ export class Downtime {
   private ringMembers: RingRecord['members'] | undefined
   /** In order of time, without overlaps; at most MAX_GAPS. */
   private readonly gaps: Gap[] = []
-  /** Ring members that gossip had no entry for, and since when; until they are met. */
+  /** Ring members that gossip has no entry for, and since when. */
   private readonly unmetSince = new Map<HostId, Millis>()
   /**
-   * The unmet members that an earlier run knew as up or down. They count as down. Any other unmet
-   * member may have left on purpose so long ago that gossip has dropped its tombstone.
+   * The unknown members that an earlier run knew as up or down. They count as down. Any other
+   * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
    */
   private readonly presumedDown: Set<HostId>
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
-  constructor(
-    members: MemberStates,
-    startedAt: Millis,
-    expected: readonly HostId[],
-  ) {
+  constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
     this.members = members
     this.observedFrom = startedAt
     this.presumedDown = new Set(expected.filter((hostId) => members.state(hostId) === undefined))
@@ -78,7 +74,10 @@ export class Downtime {
     else if (lastGap?.to === Infinity) lastGap.to = now
   }
 
-  /** From now on, the entry of gossip for this member says since when it is absent. */
+  /**
+   * Called once gossip has an entry for the member, which from then on provides the start of its
+   * absence.
+   */
   markMet(hostId: HostId): void {
     this.unmetSince.delete(hostId)
     this.presumedDown.delete(hostId)

@@ -1,13 +1,16 @@
 /**
- * The tokens of a node before there is a ring to allocate them: random, but derived from the host
- * id, so they are the same after every start.
+ * A node's tokens before a ring exists to allocate them. They are pseudo-random, seeded by the host
+ * ID, and therefore the same after every restart.
  */
 import { Reader, Writer } from '../base/bytes.js'
 import { Random, scramble } from '../base/random.js'
 import { hostIdWords, type HostId } from '../gossip/identity.js'
 import type { Token } from '../ring/token.js'
 
-/** The fact that holds them: 8 bytes each, big-endian, two's complement, in the order drawn. */
+/**
+ * Gossip metadata key for the tokens: 8 bytes each, big-endian two's complement, in the order
+ * generated.
+ */
 export const TOKENS_FACT = 'tokens'
 
 export function initialTokens(hostId: HostId, count: number): Uint8Array {
@@ -18,7 +21,7 @@ export function initialTokens(hostId: HostId, count: number): Uint8Array {
   return out.take()
 }
 
-/** The tokens of a fact, undefined when it is absent or no such fact. */
+/** Returns undefined if the value is absent or malformed. */
 export function readTokens(value: Uint8Array | undefined): Token[] | undefined {
   if (value === undefined || value.length === 0 || value.length % 8 !== 0) return undefined
   const reader = new Reader(value)
@@ -28,7 +31,9 @@ export function readTokens(value: Uint8Array | undefined): Token[] | undefined {
   }))
 }
 
-/** A hash of 32 bits over all tokens: two lists share one by chance once in four thousand million. */
+/**
+ * A 32-bit hash of the encoded tokens. Two lists collide with a probability of one in four billion.
+ */
 export function digestOf(tokens: Uint8Array): number {
   return tokens.reduce((hash, byte) => scramble(hash, byte), tokens.length)
 }

@@ -1,6 +1,6 @@
 /**
- * How many copies a keyspace keeps, and where. The ring's record decides; before there is a record,
- * a caller may name a replication, and the default is three copies in every datacenter.
+ * Resolves a keyspace's replication. The ring record is authoritative. Before a record exists, the
+ * caller may specify a replication; the default is three replicas in every datacenter.
  */
 import { nearest } from '../base/nearest.js'
 import { placed, placedForNow, type Placement } from '../ring/placement.js'
@@ -9,11 +9,11 @@ import type { Ring } from '../ring/ring.js'
 import type { EncodedRecord } from './record/record-bytes.js'
 import { labelOf, type RingRecord } from './record/record.js'
 
-/** A name with the number of copies of each row, and where they are. */
+/** A keyspace's name and replication. */
 export interface Keyspace {
   readonly name: string
   readonly replication: Replication
-  /** Who named the replication: the ring's record, the caller, or nobody. */
+  /** The source of the replication: the ring record, the caller ('asked'), or the default. */
   readonly from: 'record' | 'asked' | 'default'
 }
 
@@ -21,7 +21,7 @@ export type KeyspaceRead =
   | { readonly kind: 'keyspace'; readonly keyspace: Keyspace }
   | { readonly kind: 'refused'; readonly says: string }
 
-/** Copies in each datacenter where nobody names a number: a quorum then survives the loss of one. */
+/** Default replicas per datacenter. With three, a quorum survives the loss of one. */
 export const DEFAULT_COPIES = 3
 
 /** The names that Cassandra allows for keyspaces. */
@@ -36,18 +36,21 @@ export function placementIn(ring: Ring, { replication, from }: Keyspace): Placem
   return from === 'asked' ? placedForNow(ring, replication) : placed(ring, replication)
 }
 
-/** The label that its rows are kept under; null for a keyspace that is not the record's. */
+/**
+ * Returns the label under which the keyspace's rows are stored, or null if the keyspace is not from
+ * the record.
+ */
 export function labelIn({ name, from }: Keyspace, held: EncodedRecord | undefined): string | null {
   const found = held?.record.keyspaces.find((each) => each.name === name)
   return from === 'record' && found !== undefined ? labelOf(found) : null
 }
 
 /**
- * Makes a keyspace with the copies that a caller names, or with the default ones. The record is ignored:
- * `keyspaceIn` finds the keyspaces that it has.
+ * Builds a keyspace from a replication string, ignoring the ring record. Use `keyspaceIn` for
+ * keyspaces in the record.
  *
- * @param asked `3` (copies in every datacenter, as replication_factor since Cassandra 4.0),
- * `dc1=3,dc2=2`, or `simple:3` for SimpleStrategy; undefined for the default
+ * @param asked `3` (replicas in every datacenter, like replication_factor since Cassandra 4.0),
+ *   `dc1=3,dc2=2`, or `simple:3` for SimpleStrategy; undefined for the default
  */
 export function keyspaceOf(ring: Ring, name: string, asked: string | undefined): KeyspaceRead {
   if (!NAME.test(name)) {
@@ -64,7 +67,7 @@ export function keyspaceOf(ring: Ring, name: string, asked: string | undefined):
   return { kind: 'keyspace', keyspace: { name, replication, from } }
 }
 
-/** Parses a replication. @returns a sentence where the text is none */
+/** @returns the replication, or an error message if the text is invalid */
 function read(text: string, dcs: readonly string[]): Replication | string {
   const [, factorText] = /^simple:(.*)$/i.exec(text) ?? []
   if (factorText !== undefined) {

@@ -1,6 +1,6 @@
 /**
- * Words any message between two nodes, of gossip, the ring or the locks, in one line of text: for
- * replays, golden scripts and simulations.
+ * Formats any gossip, ring or lock message as one line of text, for replays, golden scripts and
+ * simulations.
  */
 import { parse } from '../base/codec.js'
 import { FRAME_LIMIT } from '../gossip/dissemination/message-sender.js'
@@ -10,9 +10,9 @@ import { isOfChain, readMessage } from './changes/message.js'
 import { isOfLocks, readLockMessage } from './locks/lock-message.js'
 import { RingRecord } from './record/record.js'
 
-/** Items of a list that are written out; the rest is counted. */
+/** Further list items are only counted. */
 const LISTED = 4
-/** Longest text, in UTF-16 units, and most bytes that are written out whole. */
+/** The longest string (in UTF-16 units) or byte array that is printed in full. */
 const TOLD = 32
 
 export function wireWords(bytes: Uint8Array, legend: Legend): string {
@@ -31,10 +31,10 @@ export function wireWords(bytes: Uint8Array, legend: Legend): string {
 }
 
 /**
- * `accept { ballot (round 2, by n1); value record 5 }`: the kind of a message and its fields. What is
- * empty, null or false is left out.
+ * Formats an object's kind and fields, such as
+ * `accept { ballot (round 2, by n1); value record 5 }`. Omits fields that are empty, null or false.
  *
- * @param first told before the fields
+ * @param first items to print before the fields
  */
 export function declaredWords(
   { kind, ...fields }: { readonly kind: string },
@@ -53,7 +53,7 @@ function fieldWords(fields: object, legend: Legend): string[] {
   })
 }
 
-/** A value in words; '' for an empty one. */
+/** Returns '' for an empty value. */
 function valueWords(value: unknown, legend: Legend): string {
   if (value instanceof Uint8Array) return bytesWords(value)
   if (Array.isArray(value)) return listWords(value, legend)
@@ -88,7 +88,7 @@ function bytesWords(bytes: Uint8Array): string {
   const record = parse(RingRecord, bytes)
   if (record !== undefined) return `record ${record.epoch}`
   if (bytes.length > TOLD) return `(${bytes.length} bytes)`
-  // A key or a value may have text between binary numbers: one dot stands for each run of those.
+  // Keys and values may mix text and binary data. Each run of unprintable bytes becomes one dot.
   return `"${String.fromCharCode(...bytes).replaceAll(/[^ -~]+/g, '.')}"`
 }
 

@@ -1,6 +1,6 @@
 /**
- * Serializes a node with all its state, and restores it: from then on the copy gives the same
- * effects for the same inputs. A recording begins with such a snapshot.
+ * Serializes and restores a node's complete state. The restored node produces the same effects for
+ * the same inputs. Every recording starts with such a snapshot.
  */
 import { LinkedQueue } from '../base/linked-queue.js'
 import { Random } from '../base/random.js'
@@ -68,7 +68,7 @@ import { Node } from './node.js'
 import { Peers } from './peers.js'
 import { RingOutbox, StoredFact } from './ring-outbox.js'
 
-/** What a node consists of: `snapshot` names a class that is missing here. */
+/** All classes that occur in a node's state. `snapshot` reports any class that is missing here. */
 export const nodeClasses: Classes = {
   Accrual,
   Allowance,
@@ -158,7 +158,7 @@ export function snapshotOf(node: Node): Uint8Array {
   return snapshot(node, nodeClasses)
 }
 
-/** undefined: not the snapshot of a node of this release. */
+/** Returns undefined if the bytes are not a node snapshot from this release. */
 export function nodeFrom(bytes: Uint8Array): Node | undefined {
   const revived = revive(bytes, nodeClasses)
   return revived.kind === 'revived' && revived.root instanceof Node ? revived.root : undefined

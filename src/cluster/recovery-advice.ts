@@ -1,7 +1,8 @@
 /**
- * The steps for members that are down, for the doctor, the dashboard, `explain`, `status`, refusals and the
- * runbook. They come in the order of their cost: to start a node again loses nothing; to replace it copies its
- * rows from the others; to remove it loses what nobody else has.
+ * Advice on recovering from members that are down, shared by `doctor`, the dashboard, `explain`,
+ * `status`, rejections and the runbook. Steps are ordered by cost: restarting a node loses nothing,
+ * replacing it streams its rows from other replicas, and removing it loses any rows that only it
+ * has.
  */
 import { DEFAULT_TOKENS } from '../ring/allocate.js'
 import { waitStep, type AdvisedStep } from '../base/advice.js'
@@ -12,24 +13,30 @@ import { hasFeature } from './record/features.js'
 import { type Banned, type RecordMember, type RingRecord, tokensOfWeight } from './record/record.js'
 
 /**
- * What is missing while they are away: a majority of the copies of some ranges; one of the two copies,
- * or the only one, that ranges have; or a majority of the voters.
+ * What is unavailable while the members are down: nothing, a majority of some range's replicas, a
+ * replica of ranges that have only one or two ('last copies'), or a majority of the voters.
  */
 export type Lacking = 'nothing' | 'majority' | 'last copies' | 'voters'
 
 type Named = Pick<RecordMember, 'name' | 'hostId'>
 
-/** Most names written out in a suggested command; with more it says NODE... */
+/** With more nodes than this, a suggested command shows the placeholder NODE... instead. */
 const NAMES_SHOWN = 6
 
-/** Agents that all came back at new addresses look for each other at the former ones. */
+/**
+ * Suggests `murmur join`, because agents that all restarted at new addresses look for each other at
+ * the old ones.
+ */
 function rejoining(count: number): AdvisedStep {
   return count === 1
     ? { do: 'run', argv: ['murmur', 'join', 'HOST:PORT'], when: 'moved' }
     : { do: 'run', argv: ['murmur', 'join', 'HOST:PORT...'], when: 'all moved' }
 }
 
-/** The steps for members that are down; none where none of them is in the record, or all were given up already. */
+/**
+ * Returns the steps for members that are down. Empty if none of them is in the record, or all are
+ * already marked as lost.
+ */
 export function recoverySteps(
   record: RingRecord,
   lost: readonly HostId[],
@@ -42,7 +49,7 @@ export function recoverySteps(
   const full = members.filter(({ state }) => state !== 'joining' && state !== 'lost')
   const replaced = full.filter((each) => heirOf(record, each) !== undefined)
   const others = full.filter((each) => !replaced.includes(each))
-  // Beside another dead member, or without the voters, a removal may never end.
+  // A removal may never complete if another member is dead too, or the voters have no quorum.
   const areLeaving = lacking !== 'voters' && others.every((each) => isBeingRemoved(record, each))
   return [
     ...joining.flatMap((each) => backToJoining(record, each)),
@@ -63,7 +70,10 @@ function removalOf({ name }: RecordMember): AdvisedStep {
   return waitStep(msg`${name} is being removed. ${command('moves')} shows the progress`)
 }
 
-/** The same where the new agent is there already, and the ring asks before it lets go of the data of the old ones. */
+/**
+ * Returns the steps for a replacement whose new agent is already running, but which needs
+ * confirmation because it may lose data.
+ */
 export function stepsBeside(
   record: RingRecord,
   { nodes, by }: Readonly<{ nodes: readonly HostId[]; by: HostId }>,
@@ -80,7 +90,7 @@ export function stepsBeside(
   ]
 }
 
-/** The name of the node that is taking the place of a member. */
+/** Returns the name of the node that is replacing a member, if any. */
 export function heirOf(
   { members, moves }: RingRecord,
   { hostId }: Pick<RecordMember, 'hostId'>,
@@ -91,7 +101,10 @@ export function heirOf(
   return members.find((each) => each.hostId === move?.by)?.name
 }
 
-/** What puts another machine, or another disk, in the place of a member: it must be in the same datacenter and rack. */
+/**
+ * Returns the step that replaces a member with a new machine or disk, which must be in the same
+ * datacenter and rack.
+ */
 export function replacing(record: RingRecord, old: RecordMember): AdvisedStep {
   const { dc, rack, weight } = old
   const tokens = tokensOfWeight(weight)
@@ -104,7 +117,7 @@ export function replacing(record: RingRecord, old: RecordMember): AdvisedStep {
   }
 }
 
-/** The steps for a node that was still joining: it has no rows that others lack. */
+/** A node that was still joining has no rows that other nodes lack. */
 function backToJoining(record: RingRecord, member: RecordMember): AdvisedStep[] {
   const { hostId } = member
   const move = record.moves.find(({ nodes, by }) => by === hostId || nodes.includes(hostId))
@@ -127,7 +140,8 @@ function backToAll(
   const names = lost.map((each) => calledIn(record, each))
   const start: AdvisedStep = { do: 'start', nodes: names }
   const reconnect: AdvisedStep = { do: 'reconnect', nodes: names, when: 'running' }
-  // Whoever sees no majority may itself be the one that is cut off: the others may be well, and change the ring.
+  // A node that sees no majority may itself be partitioned, while the others are healthy and
+  // changing the ring.
   if (lacking === 'voters')
     return [
       start,
@@ -150,7 +164,8 @@ function replacingFirst(
   lost: number,
   lacking: Lacking,
 ): AdvisedStep[] {
-  // Without a majority of the copies a new agent waits for others that are down: these come first, and then it is its turn.
+  // Without a majority of the replicas, a replacement would wait for the other nodes that are down,
+  // so those come first.
   if (lacking === 'majority') return []
   const when = lost === 1 ? 'gone' : 'each gone'
   if (lacking === 'nothing') return [{ ...replacing(record, old), when }]
@@ -158,7 +173,10 @@ function replacingFirst(
   return [{ ...step, when }, letIn]
 }
 
-/** To replace a member that has one of the two copies of a range, or the only one: the ring asks before it lets go. */
+/**
+ * Returns the steps to replace a member whose ranges have only one or two replicas. The operator
+ * must confirm the possible data loss.
+ */
 export function replacingLast(
   record: RingRecord,
   old: RecordMember,
@@ -177,7 +195,9 @@ export function removing(
   return ['murmur', 'remove', ...names, ...(lacking === 'nothing' ? [] : ['--accept-data-loss'])]
 }
 
-/** A member as a command names it: by its name, or by its host id where two members share a name. */
+/**
+ * Returns how to refer to a member in a command: by name, or by host ID if the name is ambiguous.
+ */
 export function calledIn(
   { members }: { members: readonly Named[] },
   { name, hostId }: Named,
@@ -186,19 +206,19 @@ export function calledIn(
   return isShared ? hostId : name
 }
 
-/** A member as a sentence names it: with its host id where two members share a name. */
+/** Returns a member's name for messages, with its host ID if the name is ambiguous. */
 export function shownIn(record: RingRecord, member: RecordMember): string {
   const { name, hostId } = member
   return calledIn(record, member) === name ? name : `${name} (${hostId})`
 }
 
-/** @param who as the sentence begins: "It", "This node" */
+/** @param who the start of the sentence, such as "It" or "This node" */
 export function whyBanned(who: string, { as, epoch }: Omit<Banned, 'name'>): string {
   const how = as === 'left' ? 'left the ring' : `was ${as}`
   return `${who} ${how} at epoch ${epoch}, and its host ID can never join again`
 }
 
-/** The steps for a host whose old identity can be no member any more. */
+/** Returns the steps for a host whose old identity can never be a member again. */
 export function joiningAnew(node: string): AdvisedStep[] {
   return [{ do: 'stop', node }, { do: 'join' }]
 }

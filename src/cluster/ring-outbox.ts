@@ -1,16 +1,19 @@
 /**
- * Collects the messages, writes and events of the ring's parts; the node sends them at the end of a
- * step. A message to the node itself comes back as input, so a proposer is a voter like any other.
+ * Collects the messages, disk writes and events produced by ring consensus, for the node to perform
+ * at the end of a step. A message to the local node is fed back as input, so a proposer treats its
+ * own acceptor like any other.
  *
- * A write that the disk refuses is repeated until the disk takes it, only the newest for each key. So
- * the ring's parts need no case for a failing disk: to them it looks like a slow one.
+ * A failed write is retried until it succeeds (only the newest write per key). The ring's
+ * components therefore need no failure handling: a failing disk looks like a slow one.
  */
 import { NEVER, type Address, type Millis, type Ticket } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import type { ChainBody } from './changes/message.js'
 import type { RingEvent } from './ring-event.js'
 
-/** The wait before a refused write is repeated: doubled each time in a row, up to the maximum. */
+/**
+ * Delay before a failed write is retried. Doubles with each consecutive failure, up to the maximum.
+ */
 const AGAIN: Millis = 1000
 const AGAIN_MAX: Millis = 10_000
 
@@ -26,42 +29,42 @@ export type RingTask =
   | (Write & { readonly kind: 'persist' })
   | { readonly kind: 'event'; readonly event: RingEvent }
   | { readonly kind: 'store.failed'; readonly key: string }
-  /** A fact that this node publishes; null withdraws it. */
+  /** Publishes a gossip metadata entry; null deletes it. */
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array | null }
-  /** The record bans a host id: gossip must know. */
+  /** Notifies gossip that the record bans a host ID. */
   | { readonly kind: 'ban'; readonly hostId: HostId; readonly as: 'removed' | 'replaced' }
 
-/** A write that the disk has taken. It stands for the earlier ones of the same key too. */
+/** A successful write, which also completes all earlier writes of the same key. */
 export interface Written {
   readonly key: string
   readonly upTo: Ticket
-  /** Whether no newer write of the key is under way. */
+  /** Whether no newer write of the key is in flight. */
   readonly isLatest: boolean
 }
 
-/** The writes of one key that the disk has not taken yet. */
+/** The writes of one key that have not succeeded yet. */
 interface Unwritten {
   readonly newest: Write
-  /** Those of all these writes, the newest included; ascending. */
+  /** The tickets of all these writes, including the newest, in ascending order. */
   readonly tickets: readonly Ticket[]
-  /** Whether the disk refused a write of the key, and has taken none since. */
+  /** Whether a write of the key has failed, and none has succeeded since. */
   readonly refused: boolean
-  /** When the newest write is repeated; NEVER while the disk has it. */
+  /** When the newest write is retried; NEVER while it is in flight. */
   readonly dueAt: Millis
 }
 
 export class RingOutbox {
-  /** Bounded by what one step causes: it is emptied after each. */
+  /** Drained after each step, so bounded by what one step produces. */
   private tasks: RingTask[] = []
   private tickets: Ticket = 0
-  /** By key; bounded by the keys of a node: a handful, and one for each record of the history. */
+  /** Bounded by the node's storage keys: a handful, plus one per record in the history. */
   private readonly unwritten = new Map<string, Unwritten>()
-  /** The key of each ticket in `unwritten`; bounded by the writes that came while the disk wrote. */
+  /** Bounded by the number of pending writes. */
   private readonly keys = new Map<Ticket, string>()
   private pause = AGAIN
   private isFailing = false
 
-  /** @param by an address of the receiver, in case gossip does not know it yet */
+  /** @param by the recipient's address, used if gossip does not know it yet */
   say(to: HostId, body: ChainBody, by: Address = ''): void {
     this.tasks.push({ kind: 'say', to, by, body })
   }
@@ -88,10 +91,13 @@ export class RingOutbox {
     return newest.ticket
   }
 
-  /** The disk has answered. @returns what it has taken, unless that was known already */
+  /**
+   * Handles the result of a disk write.
+   * @returns the completed write, unless it failed or was already completed
+   */
   stored(ticket: Ticket, ok: boolean, now: Millis): Written | undefined {
     const key = this.keys.get(ticket)
-    // One event for a row of refusals: the next comes after the disk has taken a write.
+    // Emit only one event per run of failures.
     if (!ok && !this.isFailing && key !== undefined) this.tasks.push({ kind: 'store.failed', key })
     this.isFailing = !ok
     if (ok) this.pause = AGAIN
@@ -112,7 +118,7 @@ export class RingOutbox {
     }
   }
 
-  /** Whether the disk refused a write of this key, and has taken none since. */
+  /** Whether a write of this key has failed, and none has succeeded since. */
   refuses(key: string): boolean {
     return this.unwritten.get(key)?.refused === true
   }
@@ -144,20 +150,20 @@ export class RingOutbox {
 }
 
 /**
- * A fact of this node that the others hear once it is on the disk: what they rely on must survive a crash. If newer
- * values come during the write, only the last of them is told.
+ * A metadata entry that is gossiped only after it has been persisted, because whatever peers rely
+ * on must survive a crash. If newer values arrive during a write, only the last is published.
  */
 export class StoredFact<T> {
   private readonly outbox: RingOutbox
-  /** Where it is on the disk, and in gossip. */
+  /** The storage key and the gossip metadata key. */
   private readonly keys: { readonly disk: string; readonly gossip: string }
-  /** The newest value, by which this node goes itself. */
+  /** The newest value, which may not be persisted or published yet. */
   value: T
   told: T
-  /** How the newest value is told; null: not at all. */
+  /** The newest value as encoded for gossip; null to delete the entry. */
   private bytes: Uint8Array | null
 
-  /** @param restored the value on the disk, which is told at once */
+  /** @param restored the value read from disk, which is published immediately */
   constructor(
     outbox: RingOutbox,
     keys: { readonly disk: string; readonly gossip: string },
@@ -172,7 +178,10 @@ export class StoredFact<T> {
     if (bytes !== null) outbox.publish(keys.gossip, bytes)
   }
 
-  /** Stores a value, and tells it after that. @param stored what the disk gets, if it is more than is told */
+  /**
+   * Persists a value, to be published once the write completes.
+   * @param stored the bytes for the disk, if they differ from those gossiped
+   */
   keep(value: T, bytes: Uint8Array | null, stored: Uint8Array | null = bytes): void {
     this.value = value
     this.bytes = bytes
@@ -183,7 +192,10 @@ export class StoredFact<T> {
     this.tell(this.value, this.bytes)
   }
 
-  /** Tells a value that needs no disk: after a crash it would do no harm to have told it. */
+  /**
+   * Publishes a value immediately. The value must be persisted already, or be harmless to lose in a
+   * crash.
+   */
   tell(value: T, bytes: Uint8Array | null): void {
     this.told = value
     this.outbox.publish(this.keys.gossip, bytes)

@@ -1,4 +1,6 @@
-/** Every number of the ring's protocol, with its reason. Times are milliseconds. */
+/**
+ * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
+ */
 import { command } from '../base/message.js'
 import type { Declarations, Values } from '../base/settings.js'
 

@@ -1,4 +1,7 @@
-/** The page: the cluster as one agent sees it, the most important panels first. */
+/**
+ * The dashboard's root component: the cluster as one agent sees it, with the most important panels
+ * first.
+ */
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { shown } from '../base/shown.js'
 import { Operate } from './changes/operate.js'
@@ -19,7 +22,7 @@ import { SignIn } from './panels/sign-in.js'
 import { TopLine } from './panels/top-line.js'
 import { RingPanel } from './ring/ring-panel.js'
 
-/** The roles while the agent does not answer, so that no buttons for changes are shown. */
+/** Used while the agent is unresponsive, so that no action buttons are shown. */
 const NONE: readonly string[] = []
 
 export function App() {
@@ -29,9 +32,10 @@ export function App() {
   useTab(known)
   const [dragged, setPast] = useState<PastMoment | undefined>(undefined)
   const moments = useMemo(() => momentsIn(events), [events])
-  // A moment leaves out what is still the same, so later events tell more of it.
+  // A point in the timeline omits unchanged state, which later events fill in, so look up its
+  // latest version.
   const past = dragged && (moments.find(({ id }) => id === dragged.id) ?? dragged)
-  // Events change these panels only with the next view, so they are not drawn anew for each event.
+  // Memoized, because these panels change only with the next view and not with each event.
   const panels = useMemo(() => {
     if (view === undefined) return null
     return (
@@ -81,10 +85,10 @@ export function App() {
   )
 }
 
-/** The node in the address of the page, by name or by host id: such an address can be sent to others. */
+/** Returns the node (name or host ID) in the URL fragment, which makes a selection shareable. */
 const nodeInAddress = (): string => new URLSearchParams(location.hash.slice(1)).get('node') ?? ''
 
-/** The host id of the chosen node, and what chooses another one or none. */
+/** Returns the host ID of the selected node, and a function that toggles the selection. */
 function useChosen(view: View | undefined): readonly [string | undefined, (id: string) => void] {
   const [wanted, setWanted] = useState(nodeInAddress)
   useEffect(() => {
@@ -121,10 +125,10 @@ function useTab(known: LiveState): void {
   }, [title, state?.tone])
 }
 
-/** The colours of the light theme, also on a dark page: the tab has the theme of the browser. */
+/** Always the light theme's colours: the tab follows the browser's theme, not the page's. */
 const COLOURS = { well: '1a9c6e', warn: 'd98a1e', bad: 'd93a2e' }
 
-/** What the page knows of the cluster. It asks the agent rarely while the page is hidden. */
+/** Subscribes to the cluster state. Polls rarely while the page is hidden. */
 function useLive(): readonly [LiveState, Live] {
   const live = useMemo(() => new Live((news) => setKnown(news)), [])
   const [known, setKnown] = useState(live.known)

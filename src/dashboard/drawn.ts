@@ -1,17 +1,17 @@
 /**
- * Text of others is made safe where it is drawn, and only there: what a field holds is sent back, and has to be what the
- * agent said.
+ * Escapes untrusted text at render time only. Field values are sent back to the agent, so they must
+ * stay exactly as received.
  */
 import { options, type VNode } from 'preact'
 import { shown } from '../base/shown.js'
 
-/** Attributes that people see or hear. */
+/** Attributes that are displayed or read out by screen readers. */
 const SEEN = ['title', 'aria-label']
 
-/** Has every element of the page show invisible characters, such as marks that change the direction of reading. */
+/** Makes every element escape invisible characters, such as bidirectional control marks. */
 export function drawSafely(): void {
   options.vnode = (vnode: VNode) => {
-    // Components hand their children on to elements.
+    // Only DOM elements need it, since components pass their children on to elements.
     if (typeof vnode.type === 'string') makeSafe(vnode.props)
   }
 }

@@ -1,4 +1,4 @@
-/** Sentences of an agent, in which commands are between backticks. Each command gets a button to copy it. */
+/** Renders a message from an agent. Each command in backticks gets a copy button. */
 import { useRef, useState } from 'preact/hooks'
 
 export function Said({ text }: { readonly text: string }) {
@@ -9,15 +9,15 @@ export function Said({ text }: { readonly text: string }) {
   )
 }
 
-/** Milliseconds for which the button says that it copied. */
+/** How long the button shows that it has copied. */
 const COPIED = 1500
 
-/** A command with a button that copies it. */
 export function Command({ children: text }: { readonly children: string }) {
   const place = useRef<HTMLElement>(null)
   const [isCopied, setCopied] = useState(false)
   const copy = async (): Promise<void> => {
-    // Browsers have no clipboard for pages over plain HTTP from other hosts: there the text is selected.
+    // The clipboard is unavailable to pages served over plain HTTP from another host. There the
+    // text is selected instead.
     const write = (): Promise<boolean> =>
       navigator.clipboard.writeText(text).then(
         () => true,

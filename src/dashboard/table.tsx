@@ -1,4 +1,4 @@
-/** A table that scrolls by itself where it is too wide for the page. */
+/** A table that scrolls horizontally if it is too wide for the page. */
 import type { ComponentChildren } from 'preact'
 
 /** A title, optionally with a CSS class for its column. A column of buttons has the title ''. */
@@ -9,7 +9,7 @@ interface TableProps {
   readonly look?: string
   /** The rows. */
   readonly children?: ComponentChildren
-  /** In place of rows: `tbody` elements, which group them. */
+  /** `tbody` elements that group rows, used instead of `children`. */
   readonly groups?: ComponentChildren
 }
 

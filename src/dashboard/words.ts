@@ -1,4 +1,4 @@
-/** Values as the page shows them; '' where a value is not known. */
+/** Formats values for the dashboard. Unknown sizes and shares are shown as ''. */
 import { formatBytes } from '../base/quantity.js'
 import { clockTime, dayAndTime, duration } from '../cli/layout/time.js'
 import type { NodeAnswer } from '../client/answers.js'
@@ -19,7 +19,7 @@ export function shareOf(share: number | null): string {
   return percent === '100.0' ? '100 %' : `${percent} %`
 }
 
-/** A time such as `08:33:12`, with its date where that is not today. */
+/** Formats a time such as `08:33:12`, with its date unless that is today. */
 export function momentOf(time: number, now: number): string {
   const isToday = dayAndTime(time).slice(0, 10) === dayAndTime(now).slice(0, 10)
   return isToday ? clockTime(time).slice(0, 8) : dayAndTime(time).slice(0, 19)

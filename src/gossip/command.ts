@@ -1,4 +1,4 @@
-/** The commands that the agent can give to the gossip state machine, and the ban of a member. */
+/** The commands that the agent sends to the gossip state machine, and the handler for bans. */
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId } from './identity.js'
 import { NO_ROW, SELF, type Members, type RowNumber } from './table/members.js'
@@ -7,30 +7,33 @@ import type { Missing } from './table/missing.js'
 import { supersedes } from './precedence.js'
 import type { Roster } from './membership/roster.js'
 
-/** What a node can be told about its membership. */
+/** A command to the gossip state machine. */
 export type GossipCommand =
-  /** Stores the generation; everything else begins once that is stored. */
+  /** Persists the generation. The node starts gossiping once that write completes. */
   | { readonly kind: 'start' }
-  /** The seeds as resolved just now; replaces the former list. At most 64 are kept. */
+  /** Replaces the seed list with freshly resolved addresses. At most 64 are kept. */
   | {
       readonly kind: 'seeds'
       readonly addresses: readonly Address[]
-      /** Whether further ones are named, and have no address yet. */
+      /** Whether some configured seed names have not resolved yet. */
       readonly unresolved?: boolean | undefined
     }
-  /** Sets or (null) deletes a fact about oneself. Refused over the quota. */
+  /**
+   * Sets a metadata entry of this node, or deletes it if the value is null. Rejected if it exceeds
+   * the quota.
+   */
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array | null }
-  /** Announces leaving for this generation; `self.left` follows. */
+  /** Announces that this generation leaves the cluster. A `self.left` event follows. */
   | { readonly kind: 'leave' }
-  /** Announces going down without leaving; `self.left` follows. */
+  /** Announces a shutdown without leaving the cluster. A `self.left` event follows. */
   | { readonly kind: 'drain' }
-  /** After a leave: a new generation. */
+  /** Rejoins with a new generation after a leave. */
   | { readonly kind: 'rejoin' }
-  /** The host's wall clock was set: epoch milliseconds. */
+  /** Reports that the host's wall clock was changed. `wall` is in epoch milliseconds. */
   | { readonly kind: 'clock'; readonly wall: number }
   /**
-   * Bans a host id for ever, as `removed` or `replaced`; as `left` it ends the present generation
-   * alone, and the host id may come back with the next.
+   * Bans a host ID permanently, as `removed` or `replaced`. `left` ends only the current
+   * generation, so the host may rejoin with a new one.
    */
   | {
       readonly kind: 'ban'
@@ -57,7 +60,7 @@ export function ban(
   return problem === undefined ? detector.bury(row, as, now) : roster.refused('ban', problem)
 }
 
-/** Why a ban is refused, or undefined where it is not. */
+/** Returns the reason for rejecting a ban, or undefined if it is allowed. */
 function problemOfBan(
   members: Members,
   row: RowNumber,

@@ -1,9 +1,9 @@
 /**
- * Counts by name: junk by reason, probes, suspicions, repairs. The names are literals of this
- * folder.
+ * Named counters for gossip metrics, such as probes, suspicions, anti-entropy runs and dropped
+ * packets by reason.
  */
 export class Counters {
-  /** Bounded by the literals that are counted. */
+  /** Bounded: counter names are string literals in the gossip code. */
   private readonly counts = new Map<string, number>()
 
   add(name: string, by = 1): void {
@@ -14,7 +14,7 @@ export class Counters {
     return this.counts.get(name) ?? 0
   }
 
-  /** In alphabetic order. */
+  /** Returns all counters, sorted by name. */
   snapshot(): Record<string, number> {
     return Object.fromEntries([...this.counts].sort(([a], [b]) => (a < b ? -1 : 1)))
   }

@@ -1,30 +1,33 @@
 /**
- * The events of membership, for applications, logs, metrics and traces. They leave the machine as
- * effects after the step that caused them, so a listener may call back into it.
+ * Membership events for applications, logs, metrics and traces. They are returned as effects after
+ * the step that caused them, so a listener may safely call back into the state machine.
  */
 import type { AdvisedRefusal } from '../base/advice.js'
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId, Identity } from './identity.js'
 
-/** Who says so: a member, as far as it is known here, and how improbable the silence was to it. */
+/**
+ * A member that reported another as suspect or down. `hostId` is null if the accuser is unknown to
+ * this node.
+ */
 export interface Accuser {
   readonly name: string
   readonly hostId: HostId | null
-  /** phi of the silence as the accuser saw it, 0..25.5. */
+  /** The phi that the accuser observed, from 0 to 25.5. */
   readonly phi: number
 }
 
-/** What a node tells of members and of itself. */
+/** An event about another member or about this node. */
 export type GossipEvent =
-  /** The generation is stored and the node speaks from now on. */
+  /** The generation has been persisted and the node has started gossiping. */
   | { readonly kind: 'gossip.started'; readonly self: Identity }
   /**
-   * Seen alive at first hand: new, returned, or back with a higher generation. Also said of
-   * oneself.
+   * Direct contact showed a member to be alive: it is new, recovered, or restarted with a higher
+   * generation. Also emitted for this node itself.
    */
   | { readonly kind: 'member.up'; readonly member: Identity; readonly incarnation: number }
   | { readonly kind: 'member.suspect'; readonly member: Identity; readonly by: Accuser }
-  /** The accused proved the suspicion or the verdict wrong. */
+  /** The member refuted a suspicion. */
   | { readonly kind: 'member.refuted'; readonly member: Identity; readonly incarnation: number }
   | { readonly kind: 'member.down'; readonly member: Identity; readonly by: readonly Accuser[] }
   | { readonly kind: 'member.left'; readonly member: Identity }
@@ -38,7 +41,7 @@ export type GossipEvent =
       readonly member: Identity
       readonly keys: readonly string[]
     }
-  /** The set of live members has been the same for a quiet window. */
+  /** The set of live members changed and has since been stable for the debounce period. */
   | {
       readonly kind: 'view.changed'
       readonly size: number
@@ -46,8 +49,8 @@ export type GossipEvent =
       readonly gone: readonly HostId[]
     }
   /**
-   * The set of 'down' verdicts has been unchanged for the stable window: one cut, however many
-   * crashed.
+   * The set of down members has been stable for the debounce period. Members that failed together
+   * are reported as one cut.
    */
   | { readonly kind: 'cut.detected'; readonly id: string; readonly members: readonly Identity[] }
   | { readonly kind: 'name.conflict'; readonly name: string; readonly hostIds: readonly HostId[] }
@@ -56,38 +59,49 @@ export type GossipEvent =
       readonly address: Address
       readonly hostIds: readonly HostId[]
     }
-  /** Another agent uses this identity (a copied data directory): the host must stop. */
+  /**
+   * Another agent uses this node's identity, for example from a copied data directory. The host
+   * must stop.
+   */
   | {
       readonly kind: 'identity.conflict'
       readonly address: Address
       readonly generation: number
     }
-  /** This host id was removed or replaced: the host must stop. */
+  /** This node was removed or replaced. The host must stop. */
   | { readonly kind: 'self.banned'; readonly as: 'removed' | 'replaced' }
-  /** Leaving (or draining) has been announced; the host may stop now. */
+  /** The leave or drain has been announced. The host may stop now. */
   | { readonly kind: 'self.left'; readonly drained: boolean }
-  /** The own instance was said to have left; a new generation was begun. */
+  /**
+   * This node started a new generation, for example because other nodes reported that it had left.
+   */
   | { readonly kind: 'self.reborn'; readonly self: Identity }
   | { readonly kind: 'seed.joined'; readonly address: Address; readonly member: Identity }
   | { readonly kind: 'seed.silent'; readonly address: Address; readonly tries: number }
-  /** A node of another cluster, or ring, spoke or was spoken to; nothing was merged. */
+  /** This node exchanged a message with a node of another cluster or ring. Nothing was merged. */
   | {
       readonly kind: 'cluster.foreign'
       readonly address: Address
       readonly cluster: string
-      /** First digits of the id of its ring; '' before there is one. */
+      /** The first digits of the other node's ring ID, or '' if it has no ring yet. */
       readonly id: string
       readonly own: string
       readonly ownId: string
     }
-  /** The wall clock of a member, or the own one, is this far ahead of most; below 0 behind them. */
+  /**
+   * The wall clock of a member, possibly this node, is `ahead` of the cluster's median. A negative
+   * value means behind.
+   */
   | { readonly kind: 'clock.differs'; readonly member: Identity; readonly ahead: Millis }
   | { readonly kind: 'clock.agrees'; readonly member: Identity }
-  /** It began with a clock more than a year ahead: nothing of it is believed. */
+  /** The member started with a clock more than a year ahead, and is ignored. */
   | { readonly kind: 'member.refused'; readonly member: Identity; readonly ahead: Millis }
-  /** The table has no place for this member; told again only after it has had one for another. */
+  /**
+   * The member table is full, so this member was not added. Not emitted again until another member
+   * has been added.
+   */
   | { readonly kind: 'members.full'; readonly member: Identity; readonly membersMax: number }
-  /** Local health 0 (well) to 8: how far this node distrusts itself. */
+  /** The local health score changed. It ranges from 0 (healthy) to 8. */
   | { readonly kind: 'health.changed'; readonly score: number }
   | { readonly kind: 'node.stalled'; readonly millis: Millis }
   | { readonly kind: 'store.failed'; readonly key: string }

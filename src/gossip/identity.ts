@@ -1,51 +1,54 @@
 /**
- * Who a node is during one generation. These values arrive together and never change until the node
- * restarts. Names and addresses are attributes; the host id identifies the node.
+ * The identity of a node during one generation. Its fields are sent together and do not change
+ * until the node restarts. The host ID identifies the node; name and address are only attributes.
  */
 import { at } from '../base/assert.js'
 import type { Address } from '../base/machine.js'
 import { scramble } from '../base/random.js'
 
 /**
- * 128 random bits, created once and persisted; written like a UUID: 8-4-4-4-12 hexadecimal digits,
- * lower case.
+ * 128 random bits, generated once and persisted. Formatted like a UUID: 8-4-4-4-12 lowercase hex
+ * digits.
  */
 export type HostId = string
 
 /**
- * 48 bits that stand for one (host id, generation) in headers and claims, as an integer. Two of
- * 10,000 live instances share one with probability 2e-7; a table that meets such a pair keeps the
- * first and counts the second.
+ * A 48-bit hash of host ID and generation that identifies an instance in headers and member
+ * updates. Among 10,000 live instances a collision has probability 2e-7. The member table then
+ * keeps the first instance and counts the second as rejected.
  */
 export type Tag = number
 
-/** The longest name of a node, cluster, datacenter, rack or fact, in bytes of UTF-8. */
+/** Maximum UTF-8 length of a node, cluster, datacenter or rack name, or of a metadata key. */
 export const NAME_MAX = 64
 
-/** Counts an instance's refutations of suspicion; begins at 0 in each generation. */
+/**
+ * SWIM incarnation number: starts at 0 in each generation and increases when the node refutes a
+ * suspicion.
+ */
 export type Incarnation = number
 
-/** Who a member is, and where. */
+/** A member's identity and location. */
 export interface Identity {
   readonly hostId: HostId
-  /** max(stored + 1, epoch seconds) at each start. */
+  /** Set at each start to max(previous generation + 1, epoch seconds). */
   readonly generation: number
   readonly address: Address
   readonly name: string
   readonly dc: string
   readonly rack: string
-  /** How many tokens it holds or asks for, and a digest over them. */
+  /** The number of ring tokens that the node owns or requests, and a hash of them. */
   readonly tokenCount: number
   readonly tokenDigest: number
+  /** The instance ID: a 48-bit hash of host ID and generation. */
   readonly tag: Tag
-  /** Stands for the host id alone, whatever its generation. */
+  /** A 48-bit hash of the host ID alone, which is the same in every generation. */
   readonly hostTag: Tag
 }
 
-/** The name of a cluster that was given none. */
 export const USUAL_CLUSTER = 'murmuration'
 
-/** The datacenter and rack of a node whose settings name none. */
+/** The default datacenter and rack. */
 export const USUAL_PLACE = { dc: 'dc1', rack: 'rack1' } as const
 
 export function identityOf(
@@ -56,19 +59,19 @@ export function identityOf(
   return { ...parts, tag, hostTag: tagOfWords(words, 0) }
 }
 
-/** No node: the target of a ping to an address whose owner is not known yet. */
+/** The target of a ping to an address at which the instance is not known yet. */
 export const NOBODY: Tag = 0
 
 export function tagOf(hostId: HostId, generation: number): Tag {
   return tagOfWords(hostIdWords(hostId), generation)
 }
 
-/** Tags of hosts by their ids: each message asks for those of a few members. */
+/** Cached because every message looks up several members by host ID. */
 const hostTags = new Map<HostId, Tag>()
-/** Tags remembered: at this number all are dropped, and those in use are soon made anew. */
+/** The cache is cleared when it reaches this size. Entries in use are soon recomputed. */
 const HOST_TAGS_MAX = 16_384
 
-/** The tag that stands for a host id alone. */
+/** Returns the generation-independent hash of a host ID. */
 export function hostTagOf(hostId: HostId): Tag {
   const held = hostTags.get(hostId)
   if (held !== undefined) return held
@@ -78,7 +81,7 @@ export function hostTagOf(hostId: HostId): Tag {
   return made
 }
 
-/** Never 0, whatever host id and generation somebody made up: 0 is nobody. */
+/** Never returns 0 for any input, because 0 is reserved for `NOBODY`. */
 export function tagOfWords([a, b, c, d]: Words, generation: number): Tag {
   const low = scramble(scramble(a, b), generation >>> 0)
   const high = scramble(scramble(c, d), Math.floor(generation / 4294967296) ^ low)
@@ -90,10 +93,10 @@ export function isHostId(text: string): boolean {
   return /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/.test(text)
 }
 
-/** A host id as four unsigned 32-bit integers. */
+/** A host ID as four unsigned 32-bit integers. */
 export type Words = readonly [number, number, number, number]
 
-/** A host id as words. A text that is none gives words that no member has. */
+/** Parses a host ID into 32-bit words. An invalid ID yields words that match no member. */
 export function hostIdWords(hostId: HostId): Words {
   const half = (from: number): number => hexOf(hostId, from, 4)
   return [
@@ -105,8 +108,7 @@ export function hostIdWords(hostId: HostId): Words {
 }
 
 /**
- * Reads hexadecimal digits of lower case by their character codes, since `parseInt` would need a
- * new text for each part.
+ * Parses lowercase hex digits by character code, avoiding the substring that `parseInt` would need.
  */
 function hexOf(text: string, from: number, digits: number): number {
   let value = 0
@@ -117,7 +119,7 @@ function hexOf(text: string, from: number, digits: number): number {
   return value
 }
 
-/** Host ids that were read last, each at a place that its words give: most come again at once. */
+/** A direct-mapped cache of recently decoded host IDs, most of which recur immediately. */
 const readLast: (Known | undefined)[] = Array.from({ length: 256 })
 
 interface Known {
@@ -137,7 +139,7 @@ export function hostIdFromWords(a: number, b: number, c: number, d: number): Hos
   return hostId
 }
 
-/** Every message names somebody: a table of the bytes is several times faster than formatting. */
+/** A lookup table is several times faster than formatting, and host IDs are decoded often. */
 const BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
 
 function high(word: number): string {

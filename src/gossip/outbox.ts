@@ -8,7 +8,7 @@ import type { GossipEvent } from './event.js'
 const NOTHING: readonly Effect<GossipEvent>[] = []
 
 export class Outbox {
-  /** Bounded by what one step causes: it is emptied after each. */
+  /** Bounded by the effects of one step; drained after each. */
   private effects: Effect<GossipEvent>[] = []
   private tickets: Ticket = 0
 

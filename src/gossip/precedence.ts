@@ -1,22 +1,22 @@
 /**
- * Which of two claims about a node wins (SWIM section 4.2, with leaving and banning added). It
- * compares claims of one generation; a higher generation wins over all of them, except over a ban,
- * which is for ever.
+ * Precedence between two updates about a member (SWIM section 4.2, extended with leaving and
+ * banning). The rules apply within one generation. A higher generation overrides everything except
+ * a ban, which is permanent.
  */
 import type { Incarnation } from './identity.js'
 
-/** In the order of their codes on the wire. */
+/** In the order of their wire codes. */
 export const states = ['alive', 'suspect', 'down', 'left', 'removed', 'replaced'] as const
 
 /**
- * removed and replaced ban the host id for ever; left ends one generation; the rest can be
- * disputed.
+ * A member's state. `removed` and `replaced` ban the host ID permanently, `left` ends one
+ * generation, and `suspect` and `down` can be refuted.
  */
 export type MemberState = (typeof states)[number]
 
 /**
- * The place of a state in `states`. A switch, because a record that is asked for ever other keys is
- * searched anew each time.
+ * Returns the index of a state in `states`. Uses a switch because property lookups with varying
+ * keys are slower.
  */
 export function codeOf(state: MemberState): number {
   switch (state) {
@@ -35,11 +35,11 @@ export function codeOf(state: MemberState): number {
   }
 }
 
-/** What the incarnation heard must be, against the one held, for the claim to take its place. */
+/** How the incoming incarnation must compare with the current one for an update to win. */
 type Needs = 'higher' | 'as high' | 'any' | 'never'
 
 // ANCHOR: rule
-/** rule[heard][held] */
+/** Indexed by the incoming state, then by the current state. */
 const rule: Record<MemberState, Record<MemberState, Needs>> = {
   alive: row('higher', 'higher', 'higher', 'never', 'never', 'never'),
   suspect: row('as high', 'higher', 'higher', 'never', 'never', 'never'),
@@ -67,7 +67,7 @@ interface Stated {
 }
 
 // ANCHOR: supersedes
-/** Whether a claim heard takes the place of what is held about the same generation. */
+/** Whether an incoming update overrides the current state of the same generation. */
 export function supersedes(heard: Stated, held: Stated): boolean {
   switch (rule[heard.state][held.state]) {
     case 'higher':
@@ -82,7 +82,7 @@ export function supersedes(heard: Stated, held: Stated): boolean {
 }
 // ANCHOR_END: supersedes
 
-/** Takes part in probing, gossip and quorums of the protocol. */
+/** Whether the member is alive or suspected, and so takes part in probing, gossip and quorums. */
 export function isPresent(state: MemberState): boolean {
   return state === 'alive' || state === 'suspect'
 }
@@ -91,7 +91,7 @@ export function isBanned(state: MemberState): state is 'removed' | 'replaced' {
   return state === 'removed' || state === 'replaced'
 }
 
-/** A tombstone: nothing of this generation is believed any more. */
+/** Whether the state is a tombstone, which means that this generation can never come back. */
 export function isGone(state: MemberState): state is 'left' | 'removed' | 'replaced' {
   return state === 'left' || isBanned(state)
 }

@@ -1,16 +1,17 @@
 /**
- * Every number of the gossip protocol, with its reason. Times are milliseconds. The defaults are
- * the `lan` profile; `calm` and `wan` replace some of them.
+ * All settings of the gossip protocol. Times are in milliseconds. The defaults form the `lan`
+ * profile; `calm` and `wan` override some of them.
  */
 import { settleGiven, withDefaults } from '../base/settings.js'
 import type { Declarations, GivenValues, Values } from '../base/settings.js'
 
 /**
- * One switch for each idea that can be taken out of the protocol to see what it is worth. They are
- * for comparison only: every one is on in every profile. What is not here is taken out by a number:
- * `edges`, `relays`, `confirmations`, `healthMax`, `suspicionStretch`, `checkGap`, `isolationCap`,
- * `lagCap` by 0, `stall` by its maximum, and the time-out by phi by `ackFloor`, `ackPrior` and `ackCap` that
- * are the same.
+ * Switches that disable one protocol feature each, to measure its benefit in experiments. All are
+ * on in every profile. Other features are disabled through numeric settings:
+ * - set `edges`, `relays`, `confirmations`, `healthMax`, `suspicionStretch`, `checkGap`,
+ *   `isolationCap` or `lagCap` to 0;
+ * - set `stall` to its maximum;
+ * - set `ackFloor`, `ackPrior` and `ackCap` to one value for a fixed probe timeout.
  */
 const switches = {
   phiAccuses: {
@@ -63,7 +64,7 @@ const switches = {
   },
 } as const satisfies Declarations
 
-/** The protocol's numbers, each with unit, default, range and reason. */
+/** The gossip settings, each with its unit, default, range and description. */
 export const gossipSettings = {
   probePeriod: {
     kind: 'number',
@@ -452,11 +453,11 @@ export const gossipSettings = {
   ...switches,
 } as const satisfies Declarations
 
-/** A value for each of the protocol's numbers. */
+/** A value for every gossip setting. */
 export type GossipSettings = Values<typeof gossipSettings>
 /**
- * How fast failures are declared: `calm` forgives longer pauses than `lan`, `wan` slow links as
- * well.
+ * A preset for failure detection. `calm` tolerates longer pauses than `lan`, and `wan` also
+ * tolerates slow links.
  */
 export type Profile = 'lan' | 'calm' | 'wan'
 
@@ -475,7 +476,10 @@ const profiles: Record<Profile, Partial<GossipSettings>> = {
   },
 }
 
-/** The settings of a profile, some of them replaced. @throws {RangeError} naming every problem */
+/**
+ * Returns a profile's settings with the given overrides applied.
+ * @throws {RangeError} listing every invalid override
+ */
 export function settingsFor(
   profile: Profile,
   given: GivenValues<typeof gossipSettings> = {},

@@ -14,7 +14,7 @@ import type { WallTime } from './table/wall-time.js'
 import { NO_ROW, SELF, type Members, type RowNumber, type Table } from './table/members.js'
 import { isGone, type MemberState } from './precedence.js'
 
-/** Most present members of which a view names the observers. */
+/** Views of larger clusters omit the observers. */
 const OBSERVERS_UP_TO = 64
 
 interface Parts {
@@ -53,10 +53,11 @@ export function viewOf(parts: Parts, cluster: string, now: Millis): GossipView {
   }
 }
 
-/** The clocks that differ, and the members refused for theirs: each member once. */
+/** Lists skewed clocks and members rejected for their clock, each member at most once. */
 function clockViews({ members, clocks, refused }: Parts): ClockView[] {
   const differing = clocks.views(members.identity(SELF))
-  // One that is gone tells no time any more, and so would be named also after its clock was set right.
+  // Skip departed members. They send no more samples, so they would be reported even after their
+  // clock was fixed.
   const isNamed = ({ hostId }: ClockView): boolean => {
     const row = members.rowOfHost(hostId)
     return !refused.has(hostId) && (row === NO_ROW || !isGone(members.state(row)))
@@ -99,7 +100,7 @@ function memberView(
   }
 }
 
-/** What the table alone says of one member. */
+/** The part of a member's view that comes from the member table alone. */
 export function hostView(table: Table, row: RowNumber) {
   const { hostId, name, address, dc, rack } = table.identity(row)
   const state = table.state(row)

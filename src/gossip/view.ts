@@ -1,11 +1,8 @@
-/**
- * What one node believes of every member, as plain immutable values: the types that `viewOf` fills
- * in.
- */
+/** The types of the immutable view that one node has of the cluster. */
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId } from './identity.js'
 
-/** What is believed of a member. */
+/** A member's liveness according to this node's failure detector. */
 export type Liveness = 'up' | 'suspect' | 'down'
 
 /** One member as a node sees it. */
@@ -16,57 +13,57 @@ export interface MemberView {
   readonly dc: string
   readonly rack: string
   readonly liveness: Liveness
-  /** Whether it announced leaving, or was removed or replaced. */
+  /** Set if the member left, or was removed or replaced. */
   readonly gone: 'left' | 'removed' | 'replaced' | null
   readonly generation: number
   readonly incarnation: number
   readonly tokenCount: number
-  /** phi of the silence on the edge to it; null where this node does not observe it. */
+  /** The member's current phi, or null if this node does not monitor it. */
   readonly phi: number | null
-  /** Smoothed round trip, null before one was measured. */
+  /** The smoothed round-trip time, or null if none has been measured. */
   readonly rtt: Millis | null
   /** Time of the last change of state, in epoch milliseconds. */
   readonly since: number
-  /** Highest version of its facts known here. */
+  /** The highest version of the member's metadata known to this node. */
   readonly version: number
   readonly facts: readonly FactView[]
-  /** The members that observe it by steady edges, as this node computes them. */
+  /** The members that monitor this member, as computed by this node. */
   readonly observers: readonly HostId[]
   readonly self: boolean
 }
 
-/** A value that a member has published under a key. */
+/** A metadata entry that a member has published. */
 export interface FactView {
   readonly key: string
   readonly version: number
   readonly value: Uint8Array
 }
 
-/** Something that was heard or concluded about a member. */
+/** A report or decision about a member, from the evidence log. */
 export interface Evidence {
   /** Epoch milliseconds. */
   readonly time: number
   readonly kind: string
-  /** Name of the member that said it, or of this node. */
+  /** The name of the reporting member, which may be this node. */
   readonly by: string
   readonly phi: number | null
   readonly detail: string
 }
 
-/** All that a node knows of the cluster at one moment. */
+/** A snapshot of one node's knowledge of the cluster. */
 export interface GossipView {
   readonly cluster: string
   readonly self: HostId
   readonly started: boolean
-  /** Sorted by host id. */
+  /** Sorted by host ID. */
   readonly members: readonly MemberView[]
-  /** 32-bit hash of the member table: equal hashes, equal views. */
+  /** A 32-bit hash of the member table. Nodes with equal hashes have equal views. */
   readonly digest: number
-  /** Live members heard from since the last change here that reported another view. */
+  /** Live members that reported a different table hash since the last local change. */
   readonly differing: readonly HostId[]
   /** Local health score, 0..8. */
   readonly health: number
-  /** Wall clocks that differ from most others by more than a minute; sorted by host id. */
+  /** Wall clocks that differ from the median by more than a minute, sorted by host ID. */
   readonly clocks: readonly ClockView[]
   readonly seeds: readonly SeedView[]
   readonly counters: Readonly<Record<string, number>>
@@ -75,17 +72,20 @@ export interface GossipView {
 export interface ClockView {
   readonly hostId: HostId
   readonly name: string
-  /** By how much; below 0 it is behind. */
+  /** How far the clock is ahead of the median. Negative if it is behind. */
   readonly ahead: Millis
-  /** It began so far ahead that nothing is believed of it. */
+  /** Whether the member is ignored because it started with a clock too far ahead. */
   readonly refused: boolean
 }
 
-/** What became of a seed. */
+/** The status of a seed address. */
 export interface SeedView {
   readonly address: Address
   readonly state: 'joined' | 'trying' | 'foreign'
   readonly tries: number
-  /** Who is there, where it is tried on and is not silent: a node that this one does not take in, or this one itself. */
+  /**
+   * Set if the seed responds but cannot be joined: `refused` if this node does not admit the
+   * responder, `self` if the address is this node's own.
+   */
   readonly leadsTo?: 'refused' | 'self'
 }

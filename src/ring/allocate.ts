@@ -1,9 +1,10 @@
 /**
- * Chooses the tokens of a joiner so that all nodes own equally much, copies included. It minimises the sum of the squared
- * shares, which is quadratic in the place of a token within a gap between two others, so that the best place in a gap
- * follows from a formula. Each token goes to the best of all gaps. Then each is taken out and placed again, until that
- * gains nothing. Cassandra's allocator (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the middle of each gap,
- * and only once.
+ * Allocates tokens for a joining node so that ownership, including replicas, is balanced. It
+ * minimizes the sum of squared ownership, which is quadratic in a token's position within a gap, so
+ * the best position in each gap has a closed form. Each token goes to the best gap. Then each is
+ * removed and placed again, until that brings no improvement. Cassandra's allocator
+ * (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the midpoint of each gap, in a single
+ * pass.
  */
 import { assert, known } from '../base/assert.js'
 import { Random } from '../base/random.js'
@@ -24,24 +25,26 @@ import {
 import { TokenPlacer, crowdOf, type Crowd } from './token-placer.js'
 import { copiesIn, partsOf, zoneOf } from './zone.js'
 
-/** Tokens of a node of weight 1, as in Cassandra 4.0. */
+/** The token count for a node of weight 1, as in Cassandra 4.0. */
 export const DEFAULT_TOKENS = 16
 
-/** So many tokens even out the shares wherever each of them is. */
+/** With this many tokens, ownership evens out almost regardless of their individual positions. */
 const MANY_TOKENS = 64
 
 export interface TokenRequest {
-  /** The joiner, which must not be in the ring. */
+  /** The joining node, which must not be in the ring yet. */
   readonly joiner: Member
-  /** How many tokens, 1..1536; DEFAULT_TOKENS times the weight when absent. */
+  /** The number of tokens, from 1 to 1536. Defaults to `DEFAULT_TOKENS` times the weight. */
   readonly count?: number
 }
 
 /**
- * The tokens of a joiner, ascending. The same ring, joiner and seed always give the same tokens.
+ * Returns the tokens for a joining node, in ascending order. The result is deterministic for a
+ * given ring, node and seed.
  *
- * @param seed matters only for the first node of a datacenter or rack
- * @param isQuick chooses MANY_TOKENS and more among few places each: they are nearly as even, and take a tenth of the time
+ * @param seed affects only the first node of a datacenter or rack
+ * @param isQuick for nodes with many tokens, try only a few gaps per token. The result is almost as
+ *   balanced and takes a tenth of the time.
  */
 export function allocate(
   ring: Ring,
@@ -56,7 +59,7 @@ export function allocate(
   const joined = ring.with({ ...memberOf(joiner), tokens: [] })
   const parts = partsOf(joined, replication, joiner.id)
   const part = parts.find(({ nodes }) => nodes.some((node) => node.id === joiner.id))
-  const own = known(part, 'the part of the joiner')
+  const own = known(part, "the joining node's balancing domain")
   const zone = zoneOf(ring, own, count)
   const crowd = crowdOf(ring, own)
   const node = zone.nodes.findIndex(({ id }) => id === joiner.id)
@@ -68,7 +71,10 @@ export function allocate(
   return apart(ring, tokens).sort(compareTokens)
 }
 
-/** The tokens of several joiners. In a datacenter without tokens all nodes get theirs at once, see `spread`. */
+/**
+ * Allocates tokens for several joining nodes. Nodes of a datacenter that has no tokens yet are
+ * allocated together by `spread`.
+ */
 export function allocateAll(
   ring: Ring,
   replication: Replication,
@@ -104,14 +110,17 @@ function countOf({ joiner, count }: TokenRequest): number {
   return count ?? Math.max(Math.round(DEFAULT_TOKENS * weightOf(joiner)), 1)
 }
 
-/** Random tokens, as Cassandra chose them before it had an allocator. */
+/** Returns random tokens, as Cassandra did before it had an allocator. */
 export function randomTokens(ring: Ring, count: number, seed: string): Token[] {
   const random = Random.from(0).fork(seed)
   const tokens = Array.from({ length: count }, () => ({ hi: random.bits() | 0, lo: random.bits() }))
   return apart(ring, tokens)
 }
 
-/** One token in each of `count` equal parts of the ring: of a few random places the one farthest from other tokens. */
+/**
+ * Places one token in each of `count` equal segments of the ring, at the random candidate that is
+ * farthest from the tokens of other racks.
+ */
 function scatter(count: number, random: Random, crowd: Crowd): Token[] {
   return Array.from({ length: count }, (_, i) => {
     const places = Array.from({ length: 8 }, () => random.between(0.2, 0.8))
@@ -122,9 +131,9 @@ function scatter(count: number, random: Random, crowd: Crowd): Token[] {
   })
 }
 
-/** Moves tokens clockwise until no two are equal, in the ring and among themselves. */
+/** Increments tokens until they differ from each other and from all tokens in the ring. */
 function apart(ring: Ring, tokens: readonly Token[]): Token[] {
-  /** The chosen tokens by their text; at most one for each given one. */
+  /** At most one entry per input token. */
   const chosen = new Map<string, Token>()
   const isTaken = (token: Token): boolean =>
     chosen.has(textOf(token)) || (ring.size > 0 && sameToken(ring.tokenAt(ring.find(token)), token))

@@ -1,8 +1,11 @@
-/** The frame of every page that is written to a file: it needs nothing else. */
+/** The layout of self-contained HTML report files. */
 import { escape } from './svg.js'
 import { PAGE_STYLE } from './theme.js'
 
-/** @param style what it has beside the common one @param body as HTML */
+/**
+ * @param style CSS to add to the common page style
+ * @param body the page content, as HTML
+ */
 export function htmlPage(title: string, style: string, body: string): string {
   return `<!doctype html>
 <html lang="en">
@@ -19,7 +22,7 @@ ${body}
 `
 }
 
-/** A card with a heading. @param inside as HTML */
+/** Renders a card with a heading. The title is escaped; the body is not. */
 export function section(title: string, inside: string): string {
   return `<section class="card"><h2>${escape(title)}</h2>${inside}</section>`
 }

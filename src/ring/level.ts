@@ -1,7 +1,8 @@
 /**
- * Balances a part of a ring, and moves little data for that. First tokens slide so that data goes directly from nodes with
- * too much to nodes with too little. Where that is not possible and the part is small, single tokens are moved elsewhere.
- * The rest goes through other nodes, and so is copied twice.
+ * Balances one datacenter or rack while streaming little data. First, tokens slide between their
+ * neighbours to move data directly from overloaded to underloaded nodes. If that is not enough and
+ * there are few tokens, single tokens are relocated to other gaps. Any remaining excess is passed
+ * on through intermediate nodes, which streams that amount more than once.
  */
 import { assert, at } from '../base/assert.js'
 import type { TokenClaim } from './member.js'
@@ -22,13 +23,13 @@ export interface Levelled {
   readonly moves: readonly TokenMove[]
 }
 
-/** The largest part, in tokens, in which single tokens are moved. That work grows with the square of the tokens. */
+/** Relocation takes time quadratic in the number of tokens, so larger domains skip it. */
 const SMALL = 512
-/** The most tokens that are moved elsewhere. */
 const MOST_RELOCATIONS = 24
 
 /**
- * Balances a part of a ring until no node owns more than `bar` times its due share, or as far as possible.
+ * Moves tokens in a balancing domain until no node owns more than `bar` times its fair share, or as
+ * close to that as possible.
  *
  * @param bar at least 1
  */
@@ -55,7 +56,7 @@ function slide(zone: Zone, due: Float64Array, bar: number, borders: number): voi
   })
 }
 
-/** The due share of each node: its part of the data of its rack, by weight. */
+/** Each node's fair share: the data of its rack, divided in proportion to weight. */
 function dueOf(zone: Zone): Float64Array {
   const data = new Map<string, number>()
   const weight = new Map<string, number>()
@@ -70,14 +71,15 @@ function dueOf(zone: Zone): Float64Array {
 }
 
 /**
- * The ring with the tokens of the zone. A token that would meet another one gets the place after it.
+ * Builds a ring with the zone's new token positions. A token that would collide with another is
+ * incremented.
  *
- * @param before the tokens as they were, by their numbers
+ * @param before the original positions, by token index
  */
 function moved(ring: Ring, zone: Zone, before: Pick<Zone, 'hi' | 'lo'>): Levelled {
   const moves: TokenMove[] = []
   const changed = new Map(zone.nodes.map(({ id }): [string, Token[]] => [id, []]))
-  /** The new places so far; at most one for each token. */
+  /** The new positions so far; at most one per token. */
   const chosen = new Set<string>()
   const isTaken = (token: Token): boolean =>
     sameToken(ring.tokenAt(ring.find(token)), token) || chosen.has(textOf(token))

@@ -1,25 +1,28 @@
-/** The members of a ring, and their claims to tokens. */
+/** Ring members and their token assignments. */
 import type { Token } from './token.js'
 
-/** The rack of a node whose rack is not given, as in Cassandra. */
+/** The default rack, as in Cassandra. */
 export const USUAL_RACK = 'rack1'
 
 /** A member of a ring. */
 export interface Member {
-  /** Unique within a ring. If two members claim the same token, the lower id wins. */
+  /** Unique within a ring. If two members are assigned the same token, the lower ID wins. */
   readonly id: string
   readonly dc: string
   readonly rack: string
-  /** How much data it should own in proportion to the others of its rack, above 0; 1 when absent. */
+  /**
+   * How much data the member should own relative to others in its rack. Must be positive; defaults
+   * to 1.
+   */
   readonly weight?: number
 }
 
-/** A member with the tokens that it claims. */
+/** A member together with its tokens. */
 export interface TokenClaim extends Member {
   readonly tokens: readonly Token[]
 }
 
-/** A token that two members claim. The one with the lower id gets it. */
+/** A token assigned to two members. The member with the lower ID owns it. */
 export interface Clash {
   readonly token: Token
   readonly winner: Member
@@ -35,7 +38,7 @@ export function weightOf(member: Member): number {
   return member.weight ?? 1
 }
 
-/** The member alone, without the tokens that a claim carries. */
+/** Copies only the member fields, dropping extras such as tokens. */
 export function memberOf({ id, dc, rack, weight }: Member): Member {
   return weight === undefined ? { id, dc, rack } : { id, dc, rack, weight }
 }

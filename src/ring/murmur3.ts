@@ -1,6 +1,7 @@
 /**
- * The first 64 bits of MurmurHash3 x64-128, as Cassandra computes them. It differs from the standard in one point: the last
- * bytes of a key are signed (org.apache.cassandra.utils.MurmurHash.hash3_x64_128). All 64-bit numbers are in two 32-bit
+ * The first 64 bits of MurmurHash3 x64-128, as Cassandra computes them. Unlike in the reference
+ * implementation, the tail bytes of a key are signed
+ * (org.apache.cassandra.utils.MurmurHash.hash3_x64_128). 64-bit integers are held as two 32-bit
  * halves, which is eight times as fast as BigInt.
  */
 
@@ -13,9 +14,10 @@ const C2_LOW = 0x2745937f
 const state = new Int32Array(4)
 
 /**
- * Writes the upper and the lower half of the hash into `out`, as signed integers. The seed is 0. It allocates nothing.
+ * Hashes a key with seed 0 and writes the upper and lower halves into `out` as signed integers.
+ * Does not allocate.
  *
- * @param length of the key, which may be the beginning of a longer array
+ * @param length hash only this many leading bytes of `key`
  */
 export function hashInto(out: Int32Array, key: Uint8Array, length = key.length): void {
   const tail = length & ~15
@@ -42,7 +44,11 @@ function timesUpper(high: number, low: number, timesHigh: number, timesLow: numb
   return (highProduct(low, timesLow) + Math.imul(high, timesLow) + Math.imul(low, timesHigh)) | 0
 }
 
-/** The carry of an addition of unsigned 32-bit integers. @param sum modulo 2^32 @param part one of the two */
+/**
+ * The carry of an unsigned 32-bit addition.
+ * @param sum the result modulo 2^32
+ * @param part either operand
+ */
 function carryOf(sum: number, part: number): number {
   return sum >>> 0 < part >>> 0 ? 1 : 0
 }
@@ -104,14 +110,17 @@ function fiveTimesUpper(high: number, low: number): number {
   return (Math.imul(high, 5) + (low >>> 30) + carryOf(sum, low)) | 0
 }
 
-/** Mixes the last bytes, up to 15, into the state. Each is sign-extended to 64 bits before it is shifted. */
+/**
+ * Mixes the tail of up to 15 bytes into the state. Each byte is sign-extended to 64 bits before it
+ * is shifted.
+ */
 function mixTail(key: Uint8Array, from: number, to: number): void {
   const split = Math.min(from + 8, to)
   if (to > split) mixSecond(signedLow(key, split, to), signedHigh(key, split, to))
   mixFirst(signedLow(key, from, split), signedHigh(key, from, split))
 }
 
-/** The lower half of up to 8 signed bytes, each shifted to its place and combined by exclusive or. */
+/** The lower half of a 64-bit word formed by XORing up to 8 sign-extended, shifted bytes. */
 function signedLow(key: Uint8Array, from: number, to: number): number {
   let word = 0
   for (let i = Math.min(from + 4, to) - 1; i >= from; i--)
@@ -119,7 +128,7 @@ function signedLow(key: Uint8Array, from: number, to: number): number {
   return word
 }
 
-/** The upper half of the same number, into which the signs of the first four bytes reach. */
+/** The upper half of that word, which includes the sign extension of the first four bytes. */
 function signedHigh(key: Uint8Array, from: number, to: number): number {
   let word = 0
   for (let i = to - 1; i >= from + 4; i--) word = (word << 8) ^ (((key[i] ?? 0) << 24) >> 24)

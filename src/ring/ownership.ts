@@ -1,23 +1,26 @@
-/** The shares of the ring that members own, and how even these are within each rack. */
+/** Computes the fraction of the ring that each member owns, and how balanced each rack is. */
 import { at } from '../base/assert.js'
 import { grouped } from '../base/grouped.js'
 import { weightOf, type Member } from './member.js'
 import { placeOf, type Placement } from './placement.js'
 
 export interface Ownership {
-  /** For each member the share of the ring of which it is the first replica; the sum is 1. */
+  /** For each member, the fraction of the ring for which it is the primary replica. Sums to 1. */
   readonly primary: Float64Array
-  /** For each member the share of all keys of which it has a copy, 0..1; the sum is the number of copies. */
+  /**
+   * For each member, the fraction of keys that it stores, from 0 to 1. Sums to the number of
+   * replicas.
+   */
   readonly effective: Float64Array
 }
 
-/** The results so far, by placement, because several functions need them. */
+/** Cached because several functions need the result for the same placement. */
 const ownerships = new WeakMap<Placement, Ownership>()
 
-/** The share of the ring that each member has: as first replica, and with all copies counted. */
+/** Returns each member's primary and effective ownership. */
 export function ownershipOf(placement: Placement): Ownership {
   const { primary, effective } = ownerships.get(placement) ?? measure(placement)
-  // Copies, because callers may change them.
+  // Return copies, because callers may modify the arrays.
   return { primary: primary.slice(), effective: effective.slice() }
 }
 
@@ -41,19 +44,19 @@ function measure(placement: Placement): Ownership {
   return measured
 }
 
-/** The nodes of a rack, which divide its data among them; with SimpleStrategy all nodes. */
+/** Ownership statistics for one rack. With SimpleStrategy all nodes count as one rack. */
 export interface RackShare {
   readonly dc: string
   readonly rack: string
   readonly nodes: number
-  /** The mean share of a node with weight 1. */
+  /** The mean ownership per unit of weight. */
   readonly mean: number
   readonly fullest: Member
-  /** The share of the fullest node divided by the mean, by weight; at least 1. */
+  /** The fullest node's ownership per unit of weight, divided by the mean. At least 1. */
   readonly ratio: number
 }
 
-/** The groups that own data, in order of datacenter and rack. */
+/** Returns statistics for the racks that own data, sorted by datacenter and rack. */
 export function groupsOf(placement: Placement, ownership = ownershipOf(placement)): RackShare[] {
   const owners = placement.ring.members
     .map((member, i) => ({ member, share: at(ownership.effective, i) }))
@@ -81,7 +84,10 @@ function groupOf(
   return { ...place, nodes: rows.length, mean, fullest: fullest.member, ratio }
 }
 
-/** The largest `ratio` of all groups; 1 when there is no data. */
+/**
+ * The highest ratio of a node's weighted ownership to the mean of its rack, or 1 if no node owns
+ * data.
+ */
 export function imbalanceOf(placement: Placement, ownership = ownershipOf(placement)): number {
   return groupsOf(placement, ownership).reduce((most, { ratio }) => Math.max(most, ratio), 1)
 }

@@ -1,19 +1,22 @@
-/** A plan in one or two sentences, and as a single HTML page with the picture, the flows between nodes, and the warnings. */
+/**
+ * Renders a topology plan as a short summary, or as an HTML page with the ring diagram, the
+ * transfers and the warnings.
+ */
 import { formatBytes, formatSeconds } from '../base/quantity.js'
 import { htmlPage, section } from './html.js'
 import type { Flow, NodePlan, Plan } from './plan.js'
 import { drawApart, whereOf } from './picture.js'
 import { escape, percent } from './svg.js'
 
-/** The size of the data and the speed of a copy, to tell bytes and times beside shares. */
+/** The data size and streaming rate, used to convert ring fractions to bytes and durations. */
 export interface Sizes {
-  /** The bytes of one copy of all data. */
+  /** The total data size in bytes, before replication. */
   readonly data: number
-  /** The bytes a second that a node receives. */
+  /** The bytes per second that one node can receive. */
   readonly rate: number
 }
 
-/** The most important figures, in one or two sentences. */
+/** Summarizes the data moved and the resulting balance in two sentences. */
 export function summaryOf(plan: Plan, sizes?: Sizes): string {
   const { imbalance, moved, after } = plan
   const now = `The fullest node owns ${imbalance.after.toFixed(3)} times its rack's mean`
@@ -32,12 +35,12 @@ export function summaryOf(plan: Plan, sizes?: Sizes): string {
   return `${part} of all data moves${bytes}, in ${ranges} ranges${why}. ${even}`
 }
 
-/** The duration in seconds. All nodes copy at once, so it is that of the node that receives the most. */
+/** Nodes stream in parallel, so the node that receives the most data determines the duration. */
 export function secondsOf(plan: Plan, { data, rate }: Sizes): number {
   return plan.nodes.reduce((most, { receives }) => Math.max(most, (receives * data) / rate), 0)
 }
 
-/** The most flows that are listed. The others are only counted. */
+/** Further flows are only counted. */
 const MOST_FLOWS = 100
 
 export function pageOf(plan: Plan, title: string, sizes?: Sizes): string {
@@ -92,7 +95,7 @@ function nodeTable(nodes: readonly NodePlan[]): string {
   return section('Nodes', table(all))
 }
 
-/** A table that scrolls by itself where the screen is narrow. */
+/** Wraps the rows in a table that scrolls horizontally on narrow screens. */
 function table(rows: readonly string[]): string {
   return `<div class="wide">\n<table>\n${rows.join('\n')}\n</table>\n</div>`
 }

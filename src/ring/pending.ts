@@ -1,9 +1,11 @@
 /**
- * The nodes that also need the writes while several changes of the ring are under way. As in Cassandra, each change is
- * applied alone to the ring without all nodes that leave. A leave only makes the ranges of others grow, and a join only
- * makes them shrink, so the union of the results is enough whatever change ends first. A move does both, so beside
- * another change its old tokens count as left too. Source:
- * org.apache.cassandra.locator.TokenMetadata.calculatePendingRanges; CASSANDRA-14802 for replacements.
+ * Pending ranges: the additional nodes that must receive writes while ring changes are in progress.
+ * As in Cassandra, each change is applied on its own to the ring without all leaving nodes. A leave
+ * only grows the ranges of other nodes and a join only shrinks them, so the union of the results
+ * covers any order of completion. A move does both, so when other changes are evaluated its old
+ * tokens are removed too. Source:
+ * org.apache.cassandra.locator.TokenMetadata.calculatePendingRanges; CASSANDRA-14802 for
+ * replacements.
  */
 import { at } from '../base/assert.js'
 import type { Member } from './member.js'
@@ -15,13 +17,13 @@ import { transfer } from './transfer.js'
 
 export interface Pending {
   readonly member: Member
-  /** In token order, as few as possible. */
+  /** Merged and in token order. */
   readonly ranges: readonly Range[]
 }
 
 /**
- * The ranges that each member does not have now, but may have after these changes, in order of id. As in Cassandra, a member
- * that leaves gets none.
+ * Returns the ranges that each member may gain through the given changes, sorted by member ID. As
+ * in Cassandra, a leaving member gains none.
  */
 export function pendingRanges(now: Placement, changes: readonly PendingChange[]): Pending[] {
   const leaves = changes.filter(({ kind }) => kind === 'leave')
@@ -51,17 +53,23 @@ function lifted(ring: Ring, change: PendingChange): Ring {
   return changed(ring, { ...change, tokens })
 }
 
-/** The members that a write must go to: the present replicas, and those with a pending range that has the token. */
+/**
+ * Returns the members that must receive a write: the current replicas, plus those with a pending
+ * range that contains the token.
+ */
 export function writeReplicas(now: Placement, pending: readonly Pending[], token: Token): Member[] {
   const also = pending.filter(({ ranges }) => ranges.some((range) => holds(range, token)))
   return [...now.replicasOf(token), ...also.map(({ member }) => member)]
 }
 
-/** Joins ranges that overlap or touch. @returns them in order of their left ends */
+/**
+ * Merges overlapping and adjacent ranges.
+ * @returns the merged ranges, sorted by left bound
+ */
 export function unionOf(ranges: readonly Range[]): Range[] {
   const borders = distinctTokens(ranges.flatMap(({ left, right }) => [left, right]))
   const [first] = borders
-  /** Whether the part before each border is in a range. */
+  /** Whether the segment that ends at each boundary lies within any range. */
   const covered = borders.map((token) => ranges.some((range) => holds(range, token)))
   if (first !== undefined && !covered.includes(false)) return [{ left: first, right: first }]
   const after = (i: number): number => (i + 1) % borders.length

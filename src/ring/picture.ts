@@ -1,6 +1,6 @@
 /**
- * A plan as a picture: the most important figures in the middle, the ring with its movements around them, and the shares of
- * the nodes beside it. It is made for light and dark backgrounds.
+ * Draws a topology plan as SVG: the ring with its transfers, key figures in the centre, and a
+ * legend with each node's ownership. Supports light and dark themes.
  */
 import type { Member } from './member.js'
 import type { Placement } from './placement.js'
@@ -11,14 +11,13 @@ import { box, element, percent, text, title, type Attributes } from './svg.js'
 import { compareTokens, MIN_TOKEN, shareBetween } from './token.js'
 import type { Transfer } from './transfer.js'
 
-/** The width of the whole picture, in pixels. */
+/** All dimensions in this file are in pixels. */
 const WIDTH = 1080
-/** Where the legend begins, in pixels from the left. */
 const MIDDLE = 564
-/** The least height in pixels, which a long legend increases. */
+/** A long legend makes the diagram taller than this. */
 const HEIGHT = 560
 
-/** Colours that people with colour blindness can tell apart (Paul Tol). For further nodes see `colourAt`. */
+/** A colour-blind-safe palette (Paul Tol). `colourAt` generates colours for further nodes. */
 const COLOURS: readonly string[] = (
   '#4477aa #ee6677 #228833 #ccbb44 #66ccee #aa3377 ' +
   '#ee8866 #44bb99 #999933 #8877cc #cc6699 #77aadd'
@@ -35,10 +34,10 @@ const STYLE = `
 }
 `
 
-/** The colour of each node by its id. */
+/** Colours by node ID. */
 type Colours = ReadonlyMap<string, string>
 
-/** The whole picture as one SVG. */
+/** Draws the ring and its legend as one SVG. */
 export function drawPlan(plan: Plan): string {
   const height = Math.max(HEIGHT, legendHeight(plan))
   const colours = coloursOf(plan.nodes)
@@ -46,7 +45,10 @@ export function drawPlan(plan: Plan): string {
   return frame({ x: 0, width: WIDTH, height }, inside)
 }
 
-/** The ring and its legend as two SVGs, so that a page can put them beside or below each other. */
+/**
+ * Draws the ring and its legend as separate SVGs, so that a page can arrange them side by side or
+ * stacked.
+ */
 export function drawApart(plan: Plan): readonly [string, string] {
   const colours = coloursOf(plan.nodes)
   const ring = { x: 0, width: MIDDLE, height: HEIGHT }
@@ -94,7 +96,6 @@ function colourAt(i: number): string {
   return COLOURS[i] ?? `hsl(${Math.round((i * 137.508) % 360)} 45% ${45 + (i % 3) * 12}%)`
 }
 
-/** Marks the least token. */
 function topMark(): string[] {
   const y = CENTER - RADIUS - 24
   return [
@@ -130,25 +131,28 @@ function keyOf({ flows }: Plan): string[] {
 
 // ---- The ring ----
 
-// The owner of each range, and outside of that the nodes that receive copies. The least token is at the top, and tokens grow
-// clockwise. Arcs are dashes of whole circles, because sines may differ between machines.
+// The inner band shows each range's owner, and the outer bands the nodes that the range is streamed
+// to. The minimum token is at the top and tokens increase clockwise. Arcs are drawn as dashes of
+// full circles, because `Math.sin` may differ between platforms.
 
-/** The middle of the ring, in pixels from the left and from the top. */
+/** The x and y coordinate of the ring's centre. */
 const CENTER = 270
-/** The radius of the middle of the band of owners, in pixels. */
+/** Measured to the middle of the band. */
 const RADIUS = 200
-/** The width of the band of owners, in pixels. */
 const BAND = 46
-/** How many outer bands there are, for ranges that several nodes receive. Further arcs overlap on the last one. */
+/**
+ * Outer bands for ranges that are streamed to several nodes. Further arcs overlap on the last band.
+ */
 const LANES = 3
-/** The width of an outer band, in pixels. */
 const LANE = 8
-/** With more tokens, these are not marked. */
+/** Rings with more tokens are drawn without ticks. */
 const MOST_TICKS = 400
-/** More refilled ranges are narrower than a pixel, and get one arc each. */
+/**
+ * Beyond this count, refilled ranges are narrower than a pixel, so each gets one arc instead of one
+ * per target.
+ */
 const MOST_REFILLS = 2000
 
-/** The bands as an SVG group. */
 function bands(plan: Plan, colours: Colours): string {
   return element('g', { fill: 'none' }, [
     circle(laneAt(0), LANE, { class: 'rest' }),
@@ -160,7 +164,10 @@ function bands(plan: Plan, colours: Colours): string {
 
 type Drawn = Pick<Transfer, 'range' | 'share' | 'source' | 'target'>
 
-/** All copies in the order of their ranges, in which they are given their bands. */
+/**
+ * Returns transfers and refills in range order, the order in which they are assigned to outer
+ * bands.
+ */
 function copiesOf({ transfers, refills }: Plan): readonly Drawn[] {
   if (refills.length === 0) return transfers
   const most = refills.length > MOST_REFILLS ? 1 : Infinity
@@ -230,29 +237,26 @@ function ticks({ ring }: Placement): string[] {
   })
 }
 
-// ---- The legend beside it: the share of each node before and after, as bars, and the largest flows ----
+// ---- The legend: bars for each node's ownership before and after, and the largest flows ----
 
-/** In pixels: where the names and the bars begin, the length of a bar, and the end of the last column. */
+/** The horizontal layout of the legend. */
 const LEFT = 580
 const BARS = LEFT + 140
 const BAR = 170
 const RIGHT = 1068
-/** The height of the row of a node, and of a flow, in pixels. */
 const ROW = 30
 const FLOW = 24
-/** The most nodes and flows that are listed. The others are only counted. */
+/** Further nodes and flows are left out of the legend and only counted. */
 const MOST_ROWS = 40
 const MOST_FLOWS = 8
 
 const SMALL = { class: 'soft', 'font-size': 12 } as const
 
-/** The height of the legend, in pixels. */
 function legendHeight(plan: Plan): number {
   const rows = Math.min(plan.nodes.length, MOST_ROWS)
   return 170 + rows * ROW + Math.min(plan.flows.length, MOST_FLOWS) * FLOW
 }
 
-/** The legend as SVG elements. */
 function legend(plan: Plan, colours: Colours): string[] {
   const rows = plan.nodes.slice(0, MOST_ROWS)
   const hidden = plan.nodes.length - rows.length
@@ -319,7 +323,7 @@ export function whereOf({ dc, rack }: Member): string {
 }
 
 function short(content: string, most = 12): string {
-  // By characters: half of an emoji is none.
+  // Split by code point, so that no surrogate pair is cut in half.
   const letters = Array.from(content)
   return letters.length <= most ? content : `${letters.slice(0, most - 1).join('')}…`
 }

@@ -1,7 +1,8 @@
 /**
- * The replicas of every range of a ring. They are found by a walk clockwise from the range, with the rules of Cassandra:
- * a node in a new rack is always taken, and a node in a known rack only if there are more replicas than racks, and only so
- * often. SimpleStrategy is the same with one datacenter and one rack. Source:
+ * Replica placement for every range of a ring. Replicas are found by walking clockwise from the
+ * range, with Cassandra's rules: a node in a new rack is always accepted, and a node in an already
+ * used rack only as often as the replication factor exceeds the number of racks. SimpleStrategy is
+ * the special case of one datacenter with one rack. Source:
  * org.apache.cassandra.locator.NetworkTopologyStrategy.DatacenterEndpoints, SimpleStrategy.
  */
 import { assert, at, known } from '../base/assert.js'
@@ -10,37 +11,49 @@ import { describeReplication, factorsOf, type Replication } from './replication.
 import type { Ring } from './ring.js'
 import type { Token } from './token.js'
 
-/** The replicas that one datacenter should have. */
+/** The replica requirements of one datacenter. */
 export interface Quota {
   readonly dc: string
-  /** The replicas of each range in it: the replication factor, or all nodes if there are fewer. */
+  /** Replicas per range: the replication factor, or the node count if that is lower. */
   readonly replicas: number
-  /** How many nodes may be taken from racks that have a replica already; negative with more racks than replicas. */
+  /**
+   * How many replicas may go to racks that already have one. Negative if there are more racks than
+   * replicas.
+   */
   readonly repeats: number
 }
 
 /**
- * The replicas of every range: `new Placement(ring, network({ dc1: 3 })).replicasOfKey('apple')`.
+ * Maps every range of a ring to its replicas under a given replication. For example, `new
+ * Placement(ring, replication).replicasOfKey(key)`.
  */
 export class Placement {
   readonly ring: Ring
   readonly replication: Replication
-  /** At most one for each datacenter, in order of name; with SimpleStrategy one without a name. */
+  /**
+   * At most one per datacenter, sorted by name. SimpleStrategy has a single quota with an empty
+   * name.
+   */
   readonly quotas: readonly Quota[]
-  /** The number of replicas of every range in all datacenters. */
+  /** The number of replicas per range, summed over all datacenters. */
   readonly width: number
-  /** For each member the index of its quota, or NOWHERE. */
+  /** For each member, the index of its datacenter's quota, or `NOWHERE`. */
   private readonly quotaOf: Uint16Array
-  /** For each member the index of its rack. */
+  /** For each member, the index of its rack. */
   private readonly rackOf: Uint32Array
-  /** For each member and each rack the number of the last walk that has taken it. */
+  /**
+   * For each member and each rack, the last walk that selected it. Using walk numbers avoids
+   * clearing the arrays between walks.
+   */
   private readonly takenIn: Float64Array
   private readonly metIn: Float64Array
-  /** For each quota the replicas that are still missing in this walk, and the repeats that are left. */
+  /**
+   * For each quota, the replicas still needed and the rack repeats still allowed in the current
+   * walk.
+   */
   private readonly missing: Int32Array
   private readonly spare: Int32Array
   private walk = 0
-  /** The result of `table`, once it was made. */
   private all: Uint16Array | undefined
 
   constructor(ring: Ring, replication: Replication) {
@@ -57,7 +70,7 @@ export class Placement {
     this.spare = new Int32Array(this.quotas.length)
   }
 
-  /** The replicas of a key, with the primary first, as in Cassandra; none in an empty ring. */
+  /** Returns the replicas of a key, primary first as in Cassandra. Empty if the ring is empty. */
   replicasOfKey(key: Uint8Array | string): Member[] {
     return this.replicasAt(this.ring.findKey(key))
   }
@@ -66,7 +79,7 @@ export class Placement {
     return this.replicasAt(this.ring.find(token))
   }
 
-  /** The replicas of the range that ends at the token of this position. */
+  /** Returns the replicas of the range that ends at the token at this position. */
   replicasAt(position: number): Member[] {
     const { width, ring } = this
     const all = this.table()
@@ -76,7 +89,7 @@ export class Placement {
   }
 
   // ANCHOR: walk
-  /** Writes the indices of the replicas of a range into `out`. It allocates nothing. */
+  /** Writes the member indexes of a range's replicas into `out`. Does not allocate. */
   replicasInto(out: Uint16Array, position: number, offset = 0): void {
     const { owners } = this.ring.tokens
     const walk = ++this.walk
@@ -94,7 +107,10 @@ export class Placement {
   }
   // ANCHOR_END: walk
 
-  /** The replicas of all ranges in token order, with `width` indices for each. Callers must not change it. */
+  /**
+   * Returns the replicas of all ranges in token order, as `width` member indexes per range. Callers
+   * must not modify the array.
+   */
   table(): Uint16Array {
     const { size } = this.ring
     if (this.all !== undefined) return this.all
@@ -104,7 +120,11 @@ export class Placement {
     return all
   }
 
-  /** Writes the replicas of a range in one datacenter into `out`. @param quota its index @returns how many there are */
+  /**
+   * Writes a range's replicas in one datacenter into `out`.
+   * @param quota the datacenter's index in `quotas`
+   * @returns the number of replicas written
+   */
   groupInto(out: number[], position: number, quota: number): number {
     const table = this.table()
     const end = (position + 1) * this.width
@@ -134,19 +154,24 @@ export class Placement {
   // ANCHOR_END: take
 }
 
-/** The placements of `placed`; at most one for each ring and replication in use. */
+/** At most one entry per ring and replication in use. */
 const placements = new WeakMap<Ring, Map<string, Placement>>()
 
-/** The placement of a ring. The same arguments give the same object, so that callers share what it has computed. */
+/**
+ * Returns the cached placement for a ring and replication, so that callers share its replica table.
+ */
 export function placed(ring: Ring, replication: Replication): Placement {
   return keptIn(placements, ring, replication, Infinity)
 }
 
-/** The placements of `placedForNow`; at most PASSING_KEPT for each ring. */
+/** At most `PASSING_KEPT` entries per ring. */
 const passing = new WeakMap<Ring, Map<string, Placement>>()
 const PASSING_KEPT = 8
 
-/** The same for replications of which there is no end, such as those in questions: only the latest are kept. */
+/**
+ * Like `placed`, but caches only the latest few. Use it for arbitrary replications, such as those
+ * in API requests.
+ */
 export function placedForNow(ring: Ring, replication: Replication): Placement {
   return keptIn(passing, ring, replication, PASSING_KEPT)
 }
@@ -170,9 +195,9 @@ function keptIn(
 }
 
 /**
- * Finds the ranges that lack replicas while some members are down.
+ * Visits the ranges that have at least one replica down.
  *
- * @param each called with the position of each such range, and the number of replicas that are left
+ * @param each receives the range's position and its number of live replicas
  */
 export function eachLacking(
   placement: Placement,
@@ -189,7 +214,7 @@ export function eachLacking(
   }
 }
 
-/** Instead of the index of a quota, for datacenters without replicas. */
+/** The quota index of members in datacenters without replicas. */
 const NOWHERE = 65535
 
 interface Layout {
@@ -199,7 +224,7 @@ interface Layout {
   readonly racks: number
 }
 
-/** Counts nodes and racks. Members without tokens do not count. */
+/** Assigns quota and rack indexes to the members. Members without tokens are not counted. */
 function layOut(ring: Ring, replication: Replication): Layout {
   const present = new Uint8Array(ring.members.length)
   const { owners } = ring.tokens
@@ -215,7 +240,7 @@ function layOut(ring: Ring, replication: Replication): Layout {
     const here = racksOf.get(dc) ?? new Map<string, number>()
     racksOf.set(dc, here)
     if (!here.has(rack)) here.set(rack, racks++)
-    rackOf[i] = known(here.get(rack), 'a rack just numbered')
+    rackOf[i] = known(here.get(rack), 'the index of a rack that was just added')
   })
   const quotas = quotasOf(replication, nodes, racksOf)
   const index = new Map(quotas.map((quota, i) => [quota.dc, i]))
@@ -223,7 +248,9 @@ function layOut(ring: Ring, replication: Replication): Layout {
   return { quotas, quotaOf, rackOf, racks }
 }
 
-/** The datacenter and rack of a member as the strategy sees them. SimpleStrategy ignores both. */
+/**
+ * Returns a member's datacenter and rack as the strategy sees them. SimpleStrategy ignores both.
+ */
 export function placeOf(member: Member, { kind }: Replication): { dc: string; rack: string } {
   return kind === 'simple' ? { dc: '', rack: '' } : { dc: member.dc, rack: member.rack }
 }
@@ -240,7 +267,7 @@ function quotasOf(
   }))
   assert(quotas.length < NOWHERE, `${quotas.length} datacenters`)
   const held = quotas.filter((quota) => quota.replicas > 0)
-  // The walk for a part of a replica would never end.
+  // A fractional replica count would make the walk loop forever.
   for (const { replicas } of held)
     if (!Number.isInteger(replicas))
       throw new RangeError(`the replication factor must be an integer, not ${replicas}`)

@@ -1,4 +1,7 @@
-/** Computes what a change of a topology would do: the shares before and after, the data that moves, and warnings. */
+/**
+ * Computes the effect of a hypothetical topology change: ownership before and after, the data to
+ * stream, and warnings.
+ */
 import { at } from '../base/assert.js'
 import { nearest } from '../base/nearest.js'
 import { allocate } from './allocate.js'
@@ -18,30 +21,30 @@ export type WhatIf =
   | { readonly kind: 'add'; readonly member: Member; readonly tokens?: number }
   | { readonly kind: 'remove'; readonly name: string }
   | { readonly kind: 'replace'; readonly name: string; readonly by: string }
-  /** Copies in a datacenter; '' for SimpleStrategy. */
+  /** Sets a datacenter's replication factor. `dc` is '' for SimpleStrategy. */
   | { readonly kind: 'copies'; readonly dc: string; readonly factor: Factor }
   | { readonly kind: 'rack'; readonly name: string; readonly rack: string }
   | { readonly kind: 'rebalance' }
 
 export interface NodePlan {
   readonly member: Member
-  /** Undefined where the node is not in the ring. */
+  /** Undefined if the node is not in the ring at that point. */
   readonly before: NodeShare | undefined
   readonly after: NodeShare | undefined
-  /** The data that it copies from others, and that others copy from it, as shares of the ring. */
+  /** The data that the node receives and sends, as fractions of the ring. */
   readonly receives: number
   readonly sends: number
 }
 
 export interface NodeShare {
   readonly tokens: number
-  /** Primary share of the ring, 0..1. */
+  /** The fraction of the ring for which the node is the primary replica. */
   readonly primary: number
-  /** The share of all keys of which it has a copy, 0..1. */
+  /** The fraction of keys that the node stores, from 0 to 1. */
   readonly effective: number
 }
 
-/** All data that one node copies from another. `from` is undefined when there is no source. */
+/** All data streamed from one node to another. `from` is undefined if there is no source. */
 export interface Flow {
   readonly from: Member | undefined
   readonly to: Member
@@ -49,31 +52,43 @@ export interface Flow {
   readonly ranges: number
 }
 
-/** A range whose remaining replicas copy. One entry stands for all of them: a large ring has millions of such copies. */
+/**
+ * A range whose remaining replicas must stream writes that they may have missed. One entry covers
+ * all of its targets, because a large ring has millions of range and target pairs.
+ */
 export interface RefilledRange {
   readonly range: Range
-  /** The replicas that have the range before and after. */
+  /** The replicas that store the range both before and after the change. */
   readonly targets: readonly Member[]
-  /** All replicas before. */
+  /** All replicas before the change. */
   readonly olds: readonly Member[]
-  /** The width of the range as a share of the ring. */
+  /** The width of the range as a fraction of the ring. */
   readonly share: number
 }
 
 export interface Plan {
   readonly before: Placement
   readonly after: Placement
-  /** In order of datacenter, rack and name. */
+  /** Sorted by datacenter, rack and name. */
   readonly nodes: readonly NodePlan[]
-  /** The copies to new replicas. */
+  /** Streams to new replicas. */
   readonly transfers: readonly Transfer[]
-  /** The copies to replicas that keep their range, where others leave it: they take what they may have missed. */
+  /**
+   * Streams to replicas that keep a range that other replicas leave, to fetch writes that they may
+   * have missed.
+   */
   readonly refills: readonly RefilledRange[]
-  /** Of both kinds of copies, as all figures of a plan; largest first. */
+  /**
+   * Totals per pair of nodes, largest first. Like all totals in a plan, they cover both transfers
+   * and refills.
+   */
   readonly flows: readonly Flow[]
-  /** The data that is copied, as a share of the ring: 1 is one copy of everything. */
+  /**
+   * The data streamed, as a fraction of the ring. 1 equals the complete data set before
+   * replication.
+   */
   readonly moved: number
-  /** See `imbalanceOf`. */
+  /** The highest ratio of a node's ownership to the mean of its rack. */
   readonly imbalance: { readonly before: number; readonly after: number }
   /** Warnings for the placement after the change. */
   readonly warnings: readonly Warning[]
@@ -88,8 +103,8 @@ export function placementOf({ nodes, replication }: Topology): Placement {
 }
 
 /**
- * What a change of nodes or copies would move, without a cluster. @param seed decides the tokens of
- * the first node of a new datacenter
+ * Plans a sequence of node or replication changes offline, without a cluster.
+ * @param seed determines the tokens of the first node of a new datacenter
  */
 export function planChange(
   topology: Topology,
@@ -98,7 +113,7 @@ export function planChange(
 ): PlanOrRefusal {
   const before = placementOf(topology)
   let state: State = { ring: before.ring, replication: topology.replication }
-  /** The nodes from before that have been out of the ring; at most one for each change. */
+  /** Original nodes that were removed or replaced; at most one per change. */
   const gone = new Set<string>()
   for (const change of changes) {
     const next = apply(state, change, seed)
@@ -113,7 +128,11 @@ export function planChange(
   return { kind: 'plan', plan: { ...plan, warnings: [...plan.warnings, ...again] } }
 }
 
-/** The plan that leads from one placement to another. @param isRebalanced see `warningsOf` */
+/**
+ * Builds the plan that leads from one placement to another.
+ * @param isRebalanced whether `after` results from a rebalance, so that warnings do not recommend
+ *   another
+ */
 export function compare(before: Placement, after: Placement, isRebalanced = false): Plan {
   const transfers = transfer(before, after)
   const refills = refillsBetween(before, after)
@@ -142,7 +161,10 @@ function refillsBetween(before: Placement, after: Placement): RefilledRange[] {
 
 type Copy = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
 
-/** A refill merges other old replicas. It is counted for the first of them, in its datacenter if there is one. */
+/**
+ * Yields transfers and refills in one form. A refill reads from several old replicas, but is
+ * attributed to the first, preferring the target's datacenter.
+ */
 function* copiesIn(
   transfers: readonly Transfer[],
   refills: readonly RefilledRange[],
@@ -160,7 +182,7 @@ interface State {
   readonly replication: Replication
 }
 
-/** The state after a change, or why it cannot be done. */
+/** Returns the state after the change, or an error message. */
 function apply(state: State, change: WhatIf, seed: string): State | string {
   const { ring, replication } = state
   switch (change.kind) {
@@ -191,7 +213,7 @@ function apply(state: State, change: WhatIf, seed: string): State | string {
   }
 }
 
-/** The state in which a node has another name or rack, and the same tokens. */
+/** Changes a node's name or rack and keeps its tokens. */
 function altered(state: State, name: string, anew: Partial<Member>): State | string {
   const { ring } = state
   const old = ring.members[ring.indexOf(name) ?? -1]
@@ -219,7 +241,10 @@ function unknownNode(name: string, ring: Ring): string {
   return `there is no node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
 }
 
-/** Sums up transfers by source and target. @returns the largest flows first */
+/**
+ * Sums transfers by source and target.
+ * @returns the flows, largest first
+ */
 export function flowsOf(transfers: Iterable<Copy>): Flow[] {
   const flows = new Map<string, Flow>()
   for (const { source, others, target, share } of transfers) {
@@ -232,7 +257,7 @@ export function flowsOf(transfers: Iterable<Copy>): Flow[] {
   return [...flows.values()].sort((a, b) => b.share - a.share)
 }
 
-/** The nodes of both placements, in order of datacenter, rack and name. */
+/** Lists the nodes of both placements, sorted by datacenter, rack and name. */
 export function nodesOf(
   before: Placement,
   after: Placement,
@@ -261,7 +286,7 @@ export function nodesOf(
   }))
 }
 
-/** The tokens and shares of each member, by id. */
+/** Returns each member's token count and ownership, by ID. */
 export function holdingsOf(placement: Placement): Map<string, NodeShare> {
   const { ring } = placement
   const { primary, effective } = ownershipOf(placement)

@@ -1,6 +1,6 @@
 /**
- * Finds new tokens that make an uneven ring even again, for example after nodes have left, and that move as little data as
- * possible. A ring that is even enough is left alone.
+ * Finds token moves that rebalance a ring, for example after nodes have left, while streaming as
+ * little data as possible. A ring that is already balanced enough is not changed.
  */
 import { at } from '../base/assert.js'
 import { level, type TokenMove } from './level.js'
@@ -12,14 +12,17 @@ import { textOf } from './token.js'
 import { movedShare, transfer } from './transfer.js'
 import { partsOf } from './zone.js'
 
-/** A ring with an imbalance up to this is left alone, see `imbalanceOf`. */
+/** A ring is not rebalanced if no node owns more than this multiple of its rack's mean. */
 export const DEFAULT_BAR = 1.05
-/** The most passes. Several may be needed where data moves between racks, because that changes their means. */
+/** Several passes may be needed if data moves between racks, because that changes their means. */
 const MOST_PASSES = 4
-/** More than rounding changes an imbalance. */
+/** Differences in imbalance below this are rounding errors. */
 const ROUNDING = 1e-9
 
-/** The imbalance of one datacenter; '' stands for the whole ring, where a replication knows no datacenters. */
+/**
+ * A datacenter's imbalance before and after. With SimpleStrategy, `dc` is '' and stands for the
+ * entire ring.
+ */
 interface Evened {
   readonly dc: string
   readonly before: number
@@ -27,39 +30,48 @@ interface Evened {
 }
 
 export interface Rebalance {
-  /** The ring with the new tokens; the same ring when there are none. */
+  /** The ring with the new tokens, or the original ring if there are no moves. */
   readonly ring: Ring
   readonly moves: readonly TokenMove[]
   readonly before: number
   readonly after: number
-  /** The datacenters that become more even; none if the moves do more harm than good. */
+  /** The datacenters whose balance improves. Empty if the moves do more harm than good. */
   readonly evened: readonly Evened[]
-  /** The data that is copied, as a share of the ring: 1 is one copy of everything. */
+  /**
+   * The data streamed, as a fraction of the ring. 1 equals the complete data set before
+   * replication.
+   */
   readonly moved: number
-  /** The least that any plan with the same result has to copy: the sum of what nodes gain. */
+  /**
+   * A lower bound on the data streamed by any plan with the same result: the sum of all ownership
+   * gains.
+   */
   readonly unavoidable: number
   readonly reason: string
 }
 
-/** Why a ring that is uneven is left alone. */
 const NO_IMPROVEMENT = 'no token moves were found that make the ring more even'
 
 /**
- * Moves tokens until no node holds much more than its share. A ring that would not become more even is left alone.
+ * Moves tokens until no node owns much more than its fair share. Returns the ring unchanged if its
+ * balance would not improve.
  *
- * @param bar the imbalance to reach, 1.001 or more; the closer to 1, the more data moves
+ * @param bar the target imbalance, at least 1.001. The closer to 1, the more data moves.
  */
 export function rebalance(ring: Ring, replication: Replication, bar = DEFAULT_BAR): Rebalance {
   const found = searchMoves(ring, replication, bar)
   return isInVain(found, bar) ? nothing(ring, found.before, NO_IMPROVEMENT) : found
 }
 
-/** Whether the ring is above the bar, and the search has found nothing that helps. */
+/** Whether the ring exceeds the target imbalance and the search found no improvement. */
 export function isInVain({ before, evened }: Rebalance, bar: number): boolean {
   return before > bar && evened.length === 0
 }
 
-/** As `rebalance`, but the ring can become less even by the moves: agents of release 0.1.0 make them nevertheless. */
+/**
+ * Like `rebalance`, but returns the moves even if they worsen the balance, as agents of version
+ * 0.1.0 do.
+ */
 export function searchMoves(ring: Ring, replication: Replication, bar: number): Rebalance {
   const before = placed(ring, replication)
   const owned = ownershipOf(before)
@@ -92,9 +104,11 @@ function nothing(ring: Ring, uneven: number, reason: string): Rebalance {
 }
 
 /**
- * Each datacenter counts by itself: one that no tokens can level must not keep the others uneven.
+ * Datacenters are evaluated separately, so that one that cannot be balanced does not block the
+ * others.
  *
- * @param isEvener whether the fullest node of the whole ring holds less, which outweighs a loss elsewhere
+ * @param isEvener whether the imbalance of the entire ring decreased, which outweighs a regression
+ *   in one datacenter
  */
 function evenedBy(old: Placement, next: Placement, isEvener: boolean): Evened[] {
   const [olds, news] = [groupsOf(old), groupsOf(next)]
@@ -123,7 +137,7 @@ function levelAll(
   return { ring: result, moves }
 }
 
-/** Joins successive moves of the same token into one. */
+/** Merges successive moves of the same token into one. */
 function chain(first: readonly TokenMove[], then: readonly TokenMove[]): TokenMove[] {
   const byEnd = new Map(first.map((move) => [textOf(move.to), move]))
   for (const move of then) {

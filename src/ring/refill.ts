@@ -1,7 +1,8 @@
 /**
- * Refills: copies to replicas that keep their range. When a range loses replicas, the remaining ones may lack rows: two of
- * three replicas acknowledged a row, one of the two goes, and a quorum of the smaller set may not know the row. So the
- * remaining replicas first copy from enough of the others that every old quorum is represented.
+ * A refill streams data to replicas that already store the range. It is needed when a range loses
+ * replicas. For example, two of three replicas acknowledge a write, one of those two is dropped,
+ * and a quorum of the smaller set may no longer see the write. So the remaining replicas first
+ * stream from enough old replicas to intersect every old quorum.
  */
 import type { Member } from './member.js'
 import type { Placement } from './placement.js'
@@ -10,15 +11,15 @@ import type { Difference, Parties } from './transfer.js'
 
 export interface Refill {
   readonly range: Range
-  /** The replica that copies: it has the range before and after. */
+  /** The receiving replica, which stores the range both before and after the change. */
   readonly target: Member
-  /** All replicas before, the target among them. */
+  /** All replicas before the change, including the target. */
   readonly olds: readonly Member[]
-  /** Width of the range as a share of the ring. */
+  /** The width of the range as a fraction of the ring. */
   readonly share: number
 }
 
-/** A refill for each replica that stays in one of these ranges, in order of range, then of the replicas. */
+/** Returns one refill per remaining replica of each range, ordered by range and then by replica. */
 export function refillsIn(changed: readonly Difference[]): Refill[] {
   return changed.flatMap(({ range, parties }) =>
     stayersOf(parties).map((target) => {
@@ -27,15 +28,16 @@ export function refillsIn(changed: readonly Difference[]): Refill[] {
   )
 }
 
-/** The replicas that hold a range before and after. */
+/** Returns the replicas that store a range both before and after the change. */
 export function stayersOf({ olds, news }: Parties): Member[] {
   return news.filter(({ id }) => olds.some((old) => old.id === id))
 }
 
 /**
- * Whether so many replicas go that the remaining ones may lack acknowledged rows. The answer is the same for every range,
- * since all have as many replicas. It counts all replicas, for QUORUM, and those of each datacenter, for LOCAL_QUORUM: if a
- * datacenter loses its last replica, rows written at its own quorum alone must get to the others.
+ * Whether the replica count drops so far that the remaining replicas may lack acknowledged writes.
+ * The result holds for all ranges, since they have the same replica count. It checks the total
+ * count for QUORUM, and each datacenter's for LOCAL_QUORUM. If a datacenter loses its last replica,
+ * writes acknowledged only there must reach the other datacenters.
  */
 export function areTooFewLeft(before: Placement, after: Placement): boolean {
   const former = new Map(before.quotas.map(({ dc, replicas }) => [dc, replicas]))
@@ -51,14 +53,15 @@ export function areTooFewLeft(before: Placement, after: Placement): boolean {
 }
 
 /**
- * Whether a majority of the new replicas may miss what a majority of the old ones acknowledged. A
- * replica that takes the place of another has copied what that one held, so only the number counts.
+ * Whether a majority of the new replicas may miss a write that a majority of the old ones
+ * acknowledged. Only the counts matter, because a new replica streams the data of the replica that
+ * it replaces.
  */
 function isLess(olds: number, news: number): boolean {
   return spareOf(news) < spareOf(olds)
 }
 
-/** How many of so many replicas a majority can do without. */
+/** How many replicas can be absent from a majority. */
 function spareOf(replicas: number): number {
   return Math.ceil(replicas / 2) - 1
 }

@@ -1,28 +1,37 @@
 /**
- * Moves a single token to another gap, where slides cannot move data directly. It tries each token in each gap, and takes
- * the place that reduces the excess of the fullest nodes most for the data that it copies.
+ * Relocates a single token to another gap, for cases in which sliding tokens cannot move data
+ * directly. It tries every token in every gap, and picks the move with the best trade-off between
+ * excess ownership removed and data streamed.
  */
 import { at } from '../base/assert.js'
 import { stepFrom } from './token.js'
 import { FREE, newEffect, type GapEffect, type Zone } from './zone.js'
 
-/** How much data may be copied to remove some excess, as a multiple. To send it through another node costs 2. */
+/**
+ * How much data may be streamed per unit of excess removed. Passing the data through an
+ * intermediate node costs 2.
+ */
 const PRICE = 2.2
-/** The smallest gain for which a token is moved, as a part of all excess. */
+/** A token is moved only if the gain is at least this fraction of the total excess. */
 const WORTH = 0.02
-/** The places in a gap that are tried, as parts of its width. */
+/** The positions tried within a gap, as fractions of its width. */
 const PARTS = [0.1, 0.3, 0.5, 0.7, 0.9] as const
-/** More than rounding changes a gain. */
+/** Differences in gain below this are rounding errors. */
 const ROUNDING = 1e-12
 
-/** A place for a token: the gap, and the distance from its beginning. */
+/**
+ * A candidate move: the token, its destination gap, and its distance from the start of that gap.
+ */
 interface Place {
   readonly token: number
   readonly gap: number
   readonly width: number
 }
 
-/** Moves the best token, if that gains enough; it keeps its number. @returns whether one was moved */
+/**
+ * Applies the best relocation if it gains enough. The token keeps its index.
+ * @returns whether a token was moved
+ */
 export function relocate(zone: Zone, due: Float64Array, bar: number): boolean {
   const place = new Search(zone, due, bar).best()
   if (place === undefined) return false
@@ -38,11 +47,10 @@ export function relocate(zone: Zone, due: Float64Array, bar: number): boolean {
 
 class Search {
   private readonly zone: Zone
-  /** For each node the most that it should own. */
+  /** The maximum acceptable ownership of each node. */
   private readonly most: Float64Array
   private readonly lifted: GapEffect = newEffect()
   private readonly effect: GapEffect = newEffect()
-  /** What the best place so far gains. */
   private gain = 0
   private place: Place | undefined
 
@@ -72,7 +80,10 @@ class Search {
     return this.place
   }
 
-  /** For each gap more than any token gains there. */
+  /**
+   * Returns an upper bound on the gain of inserting any token into each gap, used to prune the
+   * search.
+   */
   private hopes(): Float64Array {
     const { zone } = this
     const hopes = new Float64Array(zone.next.length)
@@ -81,7 +92,7 @@ class Search {
     return hopes
   }
 
-  /** The excess of all nodes together. */
+  /** The sum of the nodes' ownership above their maximum. */
   private excess(): number {
     const { loads } = this.zone
     let sum = 0
@@ -108,7 +119,10 @@ class Search {
     }
   }
 
-  /** The gain when the share of a node becomes smaller by `less`. */
+  /**
+   * The gain from reducing a node's ownership by the given amount. Negative if the node's excess
+   * grows.
+   */
   private relief(node: number, less: number): number {
     const load = this.zone.loads[node] ?? 0
     const most = this.most[node] ?? 0
@@ -116,7 +130,7 @@ class Search {
   }
 }
 
-/** The data that others copy when a token with this effect and this width is removed. */
+/** The data that other nodes must stream when a token with this effect and gap width is removed. */
 function copied(effect: GapEffect, width: number): number {
   let sum = effect.taker >= 0 ? width : 0
   for (let k = 0; k < effect.losers; k++) sum += at(effect.loss, k)

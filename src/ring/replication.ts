@@ -1,39 +1,45 @@
 /**
- * The number of copies of each row: in all with SimpleStrategy, and for each datacenter with NetworkTopologyStrategy. The
- * options and their checks are those of Cassandra (org.apache.cassandra.locator.ReplicationFactor,
- * *Strategy.validateOptions).
+ * Replication settings: one factor for the entire ring with SimpleStrategy, or one per datacenter
+ * with NetworkTopologyStrategy. The options and their validation follow Cassandra
+ * (org.apache.cassandra.locator.ReplicationFactor, *Strategy.validateOptions).
  */
 
-/** The number of copies. The last `transient` of them have data only until the others are repaired. */
+/**
+ * A replication factor. Of `all` replicas, the last `transient` keep data only until the full
+ * replicas are repaired.
+ */
 export interface Factor {
   readonly all: number
   readonly transient: number
 }
 
-/** How many copies there are of each row, in all or in each datacenter. */
+/** A replication strategy with its replication factors. */
 export type Replication =
   | { readonly kind: 'simple'; readonly factor: Factor }
   | { readonly kind: 'network'; readonly factors: ReadonlyMap<string, Factor> }
 
 export type Strategy = 'SimpleStrategy' | 'NetworkTopologyStrategy'
 
-/** The replication, or all problems of the options. */
+/** The parsed replication, or every problem found in the options. */
 export type ReplicationRead =
   | { readonly kind: 'replication'; readonly replication: Replication }
   | { readonly kind: 'refused'; readonly problems: readonly OptionProblem[] }
 
 export interface OptionProblem {
-  /** The name of the option; '' for a problem of all options together. */
+  /** The option's name, or '' if the problem concerns the options as a whole. */
   readonly option: string
   readonly says: string
 }
 
-/** SimpleStrategy with so many copies. */
+/** Creates a SimpleStrategy replication with the given factor. */
 export function simple(all: number): Replication {
   return { kind: 'simple', factor: { all, transient: 0 } }
 }
 
-/** NetworkTopologyStrategy with so many copies in each datacenter: `network({ dc1: 3, dc2: 2 })`. */
+/**
+ * Creates a NetworkTopologyStrategy replication from per-datacenter factors, such as
+ * `{ dc1: 3, dc2: 2 }`.
+ */
 export function network(factors: Readonly<Record<string, number>>): Replication {
   const entries = Object.entries(factors)
   return {
@@ -43,15 +49,18 @@ export function network(factors: Readonly<Record<string, number>>): Replication 
 }
 
 /**
- * The copies in each datacenter, in order of name; '' stands for the whole ring, where a replication knows no datacenters.
- * Equal replications are told in equal words, whatever the order in which they were asked for.
+ * Returns the factor of each datacenter, sorted by name so that equal replications format
+ * identically. SimpleStrategy has one entry, with the name ''.
  */
 export function factorsOf(replication: Replication): (readonly [dc: string, factor: Factor])[] {
   if (replication.kind === 'simple') return [['', replication.factor]]
   return [...replication.factors].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
-/** Reads `3`, `"3"` or `"3/1"`, which is three copies of which one is transient. @returns undefined for other values */
+/**
+ * Parses `3`, `"3"` or `"3/1"` (three replicas, one of them transient).
+ * @returns undefined for an invalid value
+ */
 export function parseFactor(given: unknown): Factor | undefined {
   const text = typeof given === 'number' ? String(given) : given
   const match = typeof text === 'string' ? /^(\d{1,6})(?:\/(\d{1,6}))?$/.exec(text) : null
@@ -60,7 +69,10 @@ export function parseFactor(given: unknown): Factor | undefined {
   return factor.transient > 0 && factor.transient >= factor.all ? undefined : factor
 }
 
-/** Reads the options of a keyspace: `{ replication_factor: 3 }` or `{ dc1: 3, dc2: "3/1" }`. */
+/**
+ * Parses a keyspace's replication options, such as `{ replication_factor: 3 }` or
+ * `{ dc1: 3, dc2: "3/1" }`.
+ */
 export function readReplication(
   strategy: Strategy,
   options: Readonly<Record<string, unknown>>,
@@ -107,13 +119,16 @@ function notAFactor(given: unknown): string {
   )
 }
 
-/** Such as `SimpleStrategy {3}` or `NetworkTopologyStrategy {dc1=3, dc2=2}`. */
+/**
+ * Formats a replication for display, such as `SimpleStrategy {3}` or
+ * `NetworkTopologyStrategy {dc1=3, dc2=2}`.
+ */
 export function describeReplication(replication: Replication): string {
   if (replication.kind === 'simple') return `SimpleStrategy {${factorText(replication.factor)}}`
   return `NetworkTopologyStrategy {${byDatacenter(replication).join(', ')}}`
 }
 
-/** As commands take it: `dc1=3,dc2=2`, or `simple:3`. */
+/** Formats a replication in CLI syntax, such as `dc1=3,dc2=2` or `simple:3`. */
 export function replicationOption(replication: Replication): string {
   if (replication.kind === 'simple') return `simple:${factorText(replication.factor)}`
   return byDatacenter(replication).join()

@@ -1,6 +1,6 @@
 /**
- * A ring: members and their tokens. A key belongs to the first token clockwise from its own, so each token stands for the
- * range that ends at it. A ring never changes: a change gives a new one.
+ * An immutable token ring. A key belongs to the first token clockwise from its hash, so each token
+ * stands for the range that ends at it. Every change returns a new ring.
  */
 import { assert, at, known } from '../base/assert.js'
 import { compareIds, memberOf, type TokenClaim, type Clash, type Member } from './member.js'
@@ -8,18 +8,27 @@ import type { Range } from './range.js'
 import * as sorted from './sorted.js'
 import { shareOfHalves, tokenInto, type Token } from './token.js'
 
-/** The most members of a ring, because their indices have 16 bits. */
+/** Member indexes are stored in 16 bits. */
 export const MOST_MEMBERS = 65535
 
 const scratch = new Int32Array(2)
 
-/** `Ring.of(claims).ownerOfKey('apple')` is the member that owns a key. */
+/**
+ * An immutable ring of members and their tokens. For example,
+ * `Ring.of(assignments).ownerOfKey('apple')` returns the key's primary owner.
+ */
 export class Ring {
-  /** In order of id; at most MOST_MEMBERS. */
+  /** Sorted by ID; at most `MOST_MEMBERS`. */
   readonly members: readonly Member[]
-  /** The tokens that two members claim, in token order; at most one for each claim that has lost. */
+  /**
+   * Tokens assigned to more than one member, in token order; at most one entry per losing member
+   * and token.
+   */
   readonly clashes: readonly Clash[]
-  /** All tokens with the indices of their owners, ascending. Callers must not change them. At most sorted.MOST_TOKENS. */
+  /**
+   * All tokens in ascending order, with their owners' indexes; at most `MOST_TOKENS`. Callers must
+   * not modify the arrays.
+   */
   readonly tokens: sorted.Sorted
   private readonly lead: sorted.Lead
 
@@ -36,9 +45,10 @@ export class Ring {
   }
 
   /**
-   * The ring of these claims, whose order does not matter. If two members claim a token, the lower id wins.
+   * Builds a ring from token assignments in any order. If two members have the same token, the
+   * lower ID wins.
    *
-   * @throws {Bug} when an id appears twice, or there are too many members or tokens
+   * @throws {Bug} if an ID appears twice, or there are too many members or tokens
    */
   static of(claims: readonly TokenClaim[]): Ring {
     const ordered = [...claims].sort(compareIds)
@@ -48,23 +58,26 @@ export class Ring {
     return new Ring(members, tokens, clashes)
   }
 
-  /** The number of tokens, which is also that of ranges. */
+  /** The number of tokens, which equals the number of ranges. */
   get size(): number {
     return this.tokens.hi.length
   }
 
-  /** The position of the range that has a token; 0 in an empty ring. */
+  /** Returns the position of the range that contains the token, or 0 if the ring is empty. */
   find(token: Token): number {
     return sorted.findToken(this.tokens, this.lead, token.hi, token.lo)
   }
 
-  /** The position of the range that has a key. It allocates nothing. */
+  /** Returns the position of the range that contains the key. Does not allocate. */
   findKey(key: Uint8Array | string): number {
     tokenInto(scratch, key)
     return sorted.findToken(this.tokens, this.lead, scratch[0] ?? 0, (scratch[1] ?? 0) >>> 0)
   }
 
-  /** The owner of a key; undefined in an empty ring. Text is hashed as UTF-8. */
+  /**
+   * Returns the primary owner of a key, or undefined if the ring is empty. Strings are hashed as
+   * UTF-8.
+   */
   ownerOfKey(key: Uint8Array | string): Member | undefined {
     return this.members[this.tokens.owners[this.findKey(key)] ?? MOST_MEMBERS]
   }
@@ -82,13 +95,13 @@ export class Ring {
     return { hi: at(this.tokens.hi, position), lo: at(this.tokens.lo, position) }
   }
 
-  /** The range that ends at this token. */
+  /** Returns the range that ends at the token at this position. */
   rangeAt(position: number): Range {
     const before = (position === 0 ? this.size : position) - 1
     return { left: this.tokenAt(before), right: this.tokenAt(position) }
   }
 
-  /** The width of that range as a share of the ring. */
+  /** Returns the width of the range at this position, as a fraction of the ring. */
   shareAt(position: number): number {
     if (this.size === 1) return 1
     const { hi, lo } = this.tokens
@@ -105,7 +118,7 @@ export class Ring {
     return this.indexOf(id) !== undefined
   }
 
-  /** The tokens that a member owns, ascending. */
+  /** Returns the tokens that a member owns, in ascending order. */
   tokensOf(id: string): readonly Token[] {
     const index = this.indexOf(id)
     const found: Token[] = []
@@ -115,7 +128,10 @@ export class Ring {
     return found
   }
 
-  /** The claims of which the ring was made, also to tokens that others own, in order of id. */
+  /**
+   * Returns the ring's token assignments, sorted by ID. Includes tokens that a member lost in a
+   * collision.
+   */
   claims(): TokenClaim[] {
     const lists = this.members.map((): Token[] => [])
     this.tokens.owners.forEach((owner, i) => at(lists, owner).push(this.tokenAt(i)))
@@ -124,10 +140,10 @@ export class Ring {
     return claims
   }
 
-  /** The ring with this claim, which replaces an earlier one of the same member. */
+  /** Returns a ring with this assignment added, replacing any earlier one for the same member. */
   with(claim: TokenClaim): Ring {
     const kept = this.without(claim.id)
-    // A token that appears twice in one claim counts once, and is no clash.
+    // A token repeated within one assignment counts once and is not a collision.
     const { tokens: own } = withoutClashes(sorted.sortTokens(gather([claim])), [claim])
     if (kept.clashes.length > 0 || kept.hasAnyOf(own)) return Ring.of([...kept.claims(), claim])
     const members = [...kept.members, memberOf(claim)].sort(compareIds)
@@ -150,7 +166,7 @@ export class Ring {
     return false
   }
 
-  /** The ring without a member; the same ring if it has no such member. */
+  /** Returns a ring without the member, or this ring if it has no such member. */
   without(id: string): Ring {
     const index = this.indexOf(id)
     if (index === undefined) return this
@@ -171,12 +187,15 @@ export class Ring {
 export type PendingChange =
   | { readonly kind: 'leave'; readonly id: string }
   | { readonly kind: 'join'; readonly claim: TokenClaim }
-  /** The member gets these tokens instead of its own. */
+  /** Replaces the member's tokens. */
   | { readonly kind: 'move'; readonly id: string; readonly tokens: readonly Token[] }
-  /** `by` gets the tokens of the member `id`. */
+  /** `by` takes over the tokens of member `id`. */
   | { readonly kind: 'replace'; readonly id: string; readonly by: Member }
 
-/** The ring after a change. @throws {Bug} for a member that does not exist */
+/**
+ * Returns the ring after a change.
+ * @throws {Bug} if a move refers to an unknown member
+ */
 export function changed(ring: Ring, change: PendingChange): Ring {
   switch (change.kind) {
     case 'leave':
@@ -194,7 +213,7 @@ export function changed(ring: Ring, change: PendingChange): Ring {
   }
 }
 
-/** All claimed tokens with the indices of their claims, not sorted. */
+/** Collects all tokens, unsorted, each with the index of its assignment. */
 function gather(claims: readonly TokenClaim[]): sorted.Sorted {
   const size = claims.reduce((sum, claim) => sum + claim.tokens.length, 0)
   assert(size <= sorted.MOST_TOKENS, `${size} tokens`)
@@ -211,9 +230,9 @@ function gather(claims: readonly TokenClaim[]): sorted.Sorted {
 }
 
 /**
- * Drops all but the first of equal tokens, which is that of the lower id.
+ * Of equal tokens, keeps only the first, which belongs to the lowest ID.
  *
- * @param all in token order; it is overwritten
+ * @param all tokens in sorted order; modified in place
  */
 function withoutClashes(
   all: sorted.Sorted,

@@ -1,56 +1,60 @@
 /**
- * Balances a zone by sliding tokens between their neighbours. A slide moves data from one node to one other, and exactly as
- * much as its width. So data can flow from nodes above the bar to nodes below their due share, over as few nodes as
- * possible, and hardly any is copied twice.
+ * Balances a zone by sliding tokens between their neighbours. A slide moves exactly its own width
+ * of data from one node to one other. That makes balancing a flow problem: data flows from
+ * overloaded nodes to nodes below their fair share along the shortest paths, so little of it passes
+ * through intermediate nodes.
  */
 import { at, known } from '../base/assert.js'
 import type { Zone } from './zone.js'
 
-/** The part of its width that a range always keeps, so that its token can slide again later. */
+/**
+ * A range never shrinks below this fraction of its width, so that its token can slide again later.
+ */
 const KEPT = 0.1
-/** Smaller flows are not made, as a part of the due share. */
+/** Flows below this fraction of a node's fair share are ignored. */
 const TRIFLE = 1e-7
-/** The most flows for each token. */
+/** Bounds the number of iterations. */
 const MOST_FLOWS = 64
 
-/** A token that can slide to move data out of a node. */
+/** A token that can slide to move data off a node. */
 interface Border {
   readonly token: number
-  /** -1 for a slide back, 1 for a slide clockwise. */
+  /** -1 for counterclockwise, 1 for clockwise. */
   readonly way: -1 | 1
-  /** The token whose range becomes smaller. */
+  /** The token whose range shrinks. */
   readonly shrinking: number
 }
 
-/** All borders over which data can flow from one node to another. The one with the most room is used first. */
+/**
+ * An edge of the flow graph: all boundaries across which data can move from one node to another.
+ * The boundary with the most capacity is used first.
+ */
 interface Lane {
   readonly from: number
   readonly to: number
-  /** In the order of the zone; at most two for each token in all lanes. */
+  /** In ring order; at most two per token across all edges. */
   readonly borders: Border[]
   widest: Border
-  /** How much can flow over `widest`. */
+  /** How much data can move across `widest`. */
   room: number
-  /** Whether a range has changed since `widest` was found. */
+  /** Whether a range has changed since `widest` was computed. */
   stale: boolean
 }
 
 export class Slides {
   private readonly zone: Zone
   private readonly bar: number
-  /** The due share of each node. */
   private readonly due: Float64Array
-  /** Made when data has to flow. */
+  /** Built on first use. */
   private made: Lanes | undefined
-  /** The least width of each range. */
   private readonly kept: Float64Array
-  /** How far each token has moved, as a share of the ring. */
+  /** How far each token has moved, as a fraction of the ring. */
   readonly shifts: Float64Array
-  /** Nodes above the bar out of which nothing can flow; at most all nodes. */
+  /** Overloaded nodes that have no path to an underloaded node; bounded by the nodes. */
   private readonly stuck = new Set<number>()
-  /** In which step of the last search for a path each node was reached, or 0. */
+  /** The step at which the latest breadth-first search reached each node, or 0 if it did not. */
   private readonly reached: Uint32Array
-  /** The last lane on the way to each node; at most one for each. */
+  /** The edge by which the search reached each node; at most one per node. */
   private readonly ways: (Lane | undefined)[]
 
   constructor(zone: Zone, due: Float64Array, bar: number) {
@@ -63,7 +67,9 @@ export class Slides {
     this.ways = zone.nodes.map(() => undefined)
   }
 
-  /** Lets data flow until no node is above the bar, or none of those can send any over at most `borders` borders. */
+  /**
+   * Moves data until no node is overloaded, or no overloaded node has a path within the hop limit.
+   */
   run(borders: number): void {
     for (let flows = 0; flows < MOST_FLOWS * this.zone.size; flows++) {
       const heavy = this.heaviest()
@@ -74,7 +80,7 @@ export class Slides {
     }
   }
 
-  /** The node that is farthest above the bar, or -1. */
+  /** Returns the node that most exceeds the imbalance limit and is not stuck, or -1. */
   private heaviest(): number {
     let found = -1
     let most = this.bar + TRIFLE * 2
@@ -87,7 +93,10 @@ export class Slides {
     return found
   }
 
-  /** The shortest path from a node to one below its due share, and of several such nodes to the emptiest. */
+  /**
+   * Finds the shortest path to a node below its fair share. Among equally near nodes it picks the
+   * least loaded.
+   */
   private pathFrom(heavy: number, borders: number): Lane[] | undefined {
     const { reached } = this
     reached.fill(0)
@@ -111,11 +120,14 @@ export class Slides {
   private trace(heavy: number, light: number): Lane[] {
     const path: Lane[] = []
     for (let node = light; node !== heavy; node = at(path, 0).from)
-      path.unshift(known(this.ways[node], 'a way to a node that was reached'))
+      path.unshift(known(this.ways[node], 'the incoming edge of a reached node'))
     return path
   }
 
-  /** The nodes that are one border further, each over the border with the most room. @param step notes when they were reached */
+  /**
+   * Returns the nodes one hop beyond the frontier, each reached by its highest-capacity edge.
+   * @param step the search step to record for them
+   */
   private widen(edge: readonly number[], step: number): number[] {
     const { reached, ways } = this
     const found: number[] = []
@@ -181,17 +193,26 @@ export class Slides {
   }
 }
 
-/** The lanes out of each node. They are made when they are asked for: in a large zone only a few nodes are too full. */
+/**
+ * The outgoing edges of each node. They are built lazily, because only a few nodes of a large zone
+ * are overloaded.
+ */
 class Lanes {
   private readonly zone: Zone
-  /** For each token a node that only its range has, and a node that only the next range has. */
+  /**
+   * For each token, a replica of only the range before it, and a replica of only the range after
+   * it.
+   */
   private readonly leaves: Int32Array
   private readonly comes: Int32Array
-  /** The tokens at the borders of each node, in the order of the zone; at most two for each token. */
+  /**
+   * The tokens at which each node's data starts or ends, in ring order; at most two entries per
+   * token.
+   */
   private readonly tokens: readonly number[][]
-  /** The lanes so far, at most one from each node to each other. */
+  /** The edges built so far; at most one per ordered pair of nodes. */
   private readonly made = new Map<number, readonly Lane[]>()
-  /** Those that depend on the range of each token: at most two. */
+  /** The edges whose capacity depends on each token's range; at most two per token. */
   private readonly across = new Map<number, Lane[]>()
 
   constructor(zone: Zone) {
@@ -214,7 +235,7 @@ class Lanes {
     return made
   }
 
-  /** The range of a token has changed. */
+  /** Marks the edges that depend on the token's range as stale. */
   outdate(token: number): void {
     for (const lane of this.across.get(token) ?? []) lane.stale = true
   }

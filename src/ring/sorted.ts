@@ -1,6 +1,7 @@
 /**
- * Sorted tokens with their owners, in three typed arrays, and a fast search in them. A table by the leading bits of a token
- * leads to within a token or two of the result, because tokens are spread evenly. A binary search does the rest.
+ * Sorted tokens and their owners in three typed arrays, with a fast search. Tokens are spread
+ * evenly, so an index on their leading bits narrows a search to one or two candidates. Binary
+ * search handles the rest.
  */
 import { at } from '../base/assert.js'
 
@@ -13,7 +14,10 @@ export interface Sorted {
   readonly owners: Uint16Array
 }
 
-/** The table for the search: the first position for each value of the leading bits, which `shift` gives. */
+/**
+ * Maps the leading bits of a token to the first position with that prefix. Shifting the upper half
+ * right by `shift` yields the prefix.
+ */
 export interface Lead {
   readonly starts: Uint32Array
   readonly shift: number
@@ -33,7 +37,7 @@ export function sortTokens(unsorted: Sorted): Sorted {
   return sorted
 }
 
-/** The bits of one pass of the radix sort; three passes sort 32 bits. */
+/** Bits per radix sort pass. Three passes cover 32 bits. */
 const DIGIT = 11
 const DIGITS = 1 << DIGIT
 
@@ -84,7 +88,7 @@ export function copyToken(from: Sorted, i: number, to: Sorted, j: number): void 
   to.owners[j] = from.owners[i] ?? 0
 }
 
-/** The first `size` entries; the same object if that is all of them. */
+/** Returns the first `size` entries, or the same object if it has exactly that many. */
 export function cutSorted(sorted: Sorted, size: number): Sorted {
   if (size === sorted.hi.length) return sorted
   const { hi, lo, owners } = sorted
@@ -108,7 +112,7 @@ function comesFirst(a: Sorted, i: number, b: Sorted, j: number): boolean {
   return order < 0 || (order === 0 && at(a.owners, i) < at(b.owners, j))
 }
 
-/** Makes the table for the search, with about one entry for each token. */
+/** Builds the search index, with about one entry per token. */
 export function leadOf({ hi }: Sorted): Lead {
   const size = hi.length
   const bits = Math.min(Math.max(32 - Math.clz32(size), 1), 20)
@@ -123,7 +127,9 @@ export function leadOf({ hi }: Sorted): Lead {
   return { starts, shift }
 }
 
-/** The position of the first token clockwise from (hi, lo). After the last token that is 0. */
+/**
+ * Returns the position of the first token at or after (hi, lo), wrapping to 0 after the last token.
+ */
 export function findToken(sorted: Sorted, lead: Lead, hi: number, lo: number): number {
   const entry = leading(hi) >>> lead.shift
   let from = lead.starts[entry] ?? 0
@@ -142,7 +148,7 @@ function isBelow(sorted: Sorted, i: number, hi: number, lo: number): boolean {
   return upper < hi || (upper === hi && (sorted.lo[i] ?? 0) < lo)
 }
 
-/** Turns a signed upper half into an unsigned number with the same order. */
+/** Maps a signed upper half to an unsigned number, preserving order. */
 function leading(hi: number): number {
   return (hi ^ 0x80000000) >>> 0
 }

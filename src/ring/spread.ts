@@ -1,7 +1,8 @@
 /**
- * Chooses the tokens of all nodes of a datacenter that has none yet. It divides the ring into equal gaps, which go to the
- * racks by turns, and in each rack to its nodes. Neighbouring gaps go to different nodes, so that each token gives its node
- * the same share. There is no data that would have to move, and it is much faster than `allocate` for each node.
+ * Allocates tokens for all nodes of an empty datacenter at once. It divides the ring into equal
+ * gaps and deals them round-robin to the racks, and within each rack to its nodes. Adjacent gaps go
+ * to different nodes, so every token adds the same ownership. No data has to move yet, and this is
+ * much faster than calling `allocate` for each node.
  */
 import { at } from '../base/assert.js'
 import { grouped } from '../base/grouped.js'
@@ -11,22 +12,22 @@ import { MIN_TOKEN, stepFrom, type Token } from './token.js'
 
 export interface FoundingMember {
   readonly member: Member
-  /** '' where the replication ignores racks. */
+  /** '' if the replication strategy ignores racks. */
   readonly rack: string
-  /** How many tokens, at least 1. */
+  /** The number of tokens, at least 1. */
   readonly count: number
 }
 
-/** How many gaps further another node is looked for, where two neighbouring gaps would go to the same one. */
+/** If nearby gaps would go to the same node, a gap to swap with is searched this far ahead. */
 const LOOK_AHEAD = 64
 /**
- * A turn is a single number, so that sorting needs no comparator: its time in units of 1 / TIMES, multiplied by OWNERS,
- * plus the index of its owner.
+ * Each slot in the sequence is packed into one number, so that sorting needs no comparator: its
+ * position in units of 1 / `TIMES`, multiplied by `OWNERS`, plus its owner's index.
  */
 const OWNERS = 2 ** 20
 const TIMES = 2 ** 32
 
-/** @param copies of each row in this datacenter */
+/** @param copies the replication factor of this datacenter */
 export function spread(
   founders: readonly FoundingMember[],
   copies: number,
@@ -46,7 +47,7 @@ export function spread(
     at(tokens, founder).push(stepFrom(MIN_TOKEN, gap / gaps))
   }
   if (queues.length === copies) {
-    // Each rack has one copy of everything, so each is divided by itself.
+    // Each rack stores one replica of all data, so each divides the ring independently.
     queues.forEach((queue, rack) => {
       const first = (rack + phase) / queues.length
       queue.forEach((founder, turn) => {
@@ -62,7 +63,7 @@ export function spread(
   return founders.map(({ member }, i) => ({ ...memberOf(member), tokens: at(tokens, i) }))
 }
 
-/** Joins the queues of all racks, so that the racks take turns. */
+/** Merges the racks' sequences so that the racks alternate. */
 function merged(queues: readonly (readonly number[])[]): number[] {
   const lengths = queues.map(({ length }) => length)
   const next = queues.map(() => 0)
@@ -74,9 +75,9 @@ function merged(queues: readonly (readonly number[])[]): number[] {
 }
 
 /**
- * A sequence with each index as often as its count, evenly spread.
+ * Returns a sequence in which each index occurs `counts[index]` times, evenly spaced.
  *
- * @param offset 0..1, when the turns of an index begin
+ * @param offset returns a value from 0 to 1 that shifts an occurrence within its interval
  */
 function inTurn(counts: readonly number[], offset: (index: number) => number): number[] {
   const turns = counts.flatMap((count, index) =>
@@ -87,7 +88,7 @@ function inTurn(counts: readonly number[], offset: (index: number) => number): n
   return Array.from(Float64Array.from(turns).sort(), (turn) => turn % OWNERS)
 }
 
-/** Swaps turns with later ones, so that no index comes again within the next `near` turns. */
+/** Swaps entries with later ones so that, if possible, no index recurs within `near` positions. */
 function separated(turns: readonly number[], near: number): readonly number[] {
   const order = [...turns]
   const isNear = (turn: number, place: number): boolean => {

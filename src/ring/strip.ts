@@ -1,11 +1,17 @@
-/** The ring for a terminal. The tokens are divided into columns, and the row of each node shows how much it owns of each. */
+/**
+ * Draws the ring in a terminal. The token space is divided into columns, and each node's row shows
+ * how much of each column it owns.
+ */
 import { at } from '../base/assert.js'
 import type { Ring } from './ring.js'
 import { MIN_TOKEN, shareBetween } from './token.js'
 
 const LEVELS = ' ▁▂▃▄▅▆▇█'
 
-/** A row for each member, in the order of the ring. @param columns 8 or more */
+/**
+ * Returns one row per member, in the order of `ring.members`.
+ * @param columns at least 8
+ */
 export function stripOf(ring: Ring, columns: number): string[] {
   const cells = ring.members.map(() => new Float64Array(columns))
   for (let i = 0; i < ring.size; i++) {
@@ -15,7 +21,7 @@ export function stripOf(ring: Ring, columns: number): string[] {
   return cells.map((row) => [...row].map(levelOf).join(''))
 }
 
-/** Adds a range to a row. A range that passes the end continues at the beginning. */
+/** Adds a range to a row, wrapping around at the end. */
 function spread(row: Float64Array, start: number, length: number): void {
   let from = start
   let left = length
@@ -29,7 +35,10 @@ function spread(row: Float64Array, start: number, length: number): void {
   }
 }
 
-/** The block character for a part of 0..1. Anything above 0 gets at least the lowest one. */
+/**
+ * Returns the block character for a fraction from 0 to 1. Any positive fraction gets at least the
+ * lowest block.
+ */
 function levelOf(part: number): string {
   const level = Math.ceil(part * 8 - 1e-6)
   return LEVELS[Math.min(Math.max(level, 0), 8)] ?? ' '

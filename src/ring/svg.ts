@@ -1,11 +1,12 @@
 /**
- * SVG elements as text: attributes in the order given, numbers in six decimals, content escaped.
+ * Builds SVG markup as strings. Attributes keep their order, numbers are rounded to six decimals,
+ * and text is escaped.
  */
 import { shown } from '../base/shown.js'
 
 export type Attributes = Readonly<Record<string, string | number>>
 
-/** An element with other elements, already text, inside. */
+/** Renders an element. The children must already be markup. */
 export function element(
   name: string,
   attributes: Attributes,
@@ -27,7 +28,7 @@ export function box(x: number, y: number, width: number, height: number, more: A
   return element('rect', { x, y, width, height, rx: 2, ...more })
 }
 
-/** What a reader is told when the pointer rests on an element. */
+/** Renders a `title` element, which browsers show on hover. */
 export function title(content: string): string {
   return element('title', {}, [escape(content)])
 }
@@ -40,12 +41,15 @@ export function escape(content: string): string {
     .replaceAll('"', '&quot;')
 }
 
-/** Six decimals, without trailing zeros: the same bytes for the same plan. */
+/**
+ * Rounds to six decimals without trailing zeros, so that the same plan always yields the same
+ * bytes.
+ */
 function fixed(value: number): string {
   return String(Number(value.toFixed(6)))
 }
 
-/** `12.3 %` of a share in 0..1, and more digits when it is small. */
+/** Formats a fraction as a percentage, such as `12.3 %`. Values below 1 % get two decimals. */
 export function percent(share: number): string {
   const value = share * 100
   return `${value.toFixed(value > 0 && value < 1 ? 2 : 1)} %`

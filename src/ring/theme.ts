@@ -1,9 +1,9 @@
 /**
- * The colours and styles that the dashboard and all reports share. Green, amber and red show a state (`well`, `warn`,
- * `bad`). The accent is for buttons, for what is selected, and for what is most important.
+ * The colours and styles shared by the dashboard and all reports. Green, amber and red indicate
+ * status (`well`, `warn`, `bad`). The accent colour is for buttons, selections and emphasis.
  */
 
-/** Each colour for light pages and for dark ones. */
+/** Each entry is [light theme, dark theme]. */
 const COLOURS = {
   page: ['#f4f6f8', '#0e1116'],
   card: ['#fff', '#161b22'],
@@ -24,12 +24,12 @@ const COLOURS = {
   shadow: ['0 1px 2px rgb(20 25 32 / 6%)', 'none'],
 } as const
 
-/** The colours as custom properties of an element, light and dark. */
+/** Returns CSS that defines the colours as custom properties on the selector, for both themes. */
 export function coloursFor(selector: string): string {
   return `${shadeFor(selector, 0)}@media (prefers-color-scheme:dark){${shadeFor(selector, 1)}}`
 }
 
-/** The colours of light pages alone, for pictures to print. */
+/** Returns CSS for the light theme only, for images meant for print. */
 export function lightFor(selector: string): string {
   return shadeFor(selector, 0)
 }
@@ -39,7 +39,7 @@ function shadeFor(selector: string, shade: 0 | 1): string {
   return `${selector}{${all.join(';')}}`
 }
 
-/** The style of reports: a headline, then cards. */
+/** The stylesheet of HTML reports, which consist of a headline followed by cards. */
 export const PAGE_STYLE = `${coloursFor(':root')}
   :root { color-scheme: light dark; background: var(--page); color: var(--ink);
     font: 14px/1.5 Inter, system-ui, sans-serif }

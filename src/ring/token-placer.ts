@@ -1,36 +1,57 @@
 /**
- * Places the tokens of one node in a zone, each where it makes the shares of all nodes the most even: up to 2,048 gaps are
- * tried for each of up to 1,536 tokens, and each token is placed again. Nodes of all releases must choose the same tokens, to
- * the last bit, so the order of the calculations matters.
+ * Places one node's tokens in a zone, each at the position that best balances ownership. Up to
+ * 2,048 gaps are tried for each of up to 1,536 tokens, and each token is then removed and placed
+ * again. All releases must compute bit-identical tokens, so the order of floating-point operations
+ * must not change.
  */
 import { at } from '../base/assert.js'
 import { MIN_TOKEN, shareBetween, stepFrom, type Token } from './token.js'
 import { newEffect, NOBODY, type Zone, type Part } from './zone.js'
 import type { Ring } from './ring.js'
 
-/** The smallest part of a gap on each side of a new token, so that no gap becomes too narrow to be divided later. */
+/**
+ * A new token leaves at least this fraction of the gap on each side, so that no gap becomes too
+ * narrow to split later.
+ */
 const LEAST_PART = 1 / 32
-/** The weight of uneven gaps beside uneven shares. It is large enough to keep tokens that change no share apart. */
+/**
+ * The weight of uneven gaps in the cost function, relative to uneven ownership. Just large enough
+ * to spread out tokens that do not affect ownership.
+ */
 const EVENNESS = 0.000625
-/** The weight of a joiner while its tokens are placed. A little less than its own evens the shares of the others better. */
+/**
+ * Scales the joining node's weight during placement. Giving it slightly less than its fair share
+ * balances the other nodes better.
+ */
 const NEWCOMER = 0.97
-/** The weight of the gaps between the tokens of all racks, beside those of one rack, which are wider. */
+/**
+ * The weight of gaps between the tokens of all racks, relative to the wider gaps within one rack.
+ */
 const CROWD = 20
-/** The place in a gap that is tried, as a multiple of the best distance for the node's rack. */
+/** The positions tried in a gap, as multiples of the ideal distance for the node's own rack. */
 const BEST_ALONE = [1]
-/** The places that are tried where other racks have tokens too. */
+/** The positions tried if other racks have tokens too. */
 const BEST_AND_AROUND = [1, 0.8, 1.2, 0.6, 1.4]
 /**
- * The most gaps that are tried for one token. In a larger ring an even sample of them is as good, and in one with more
- * than twice as many a sample of half the size, which keeps planning for a thousand nodes fast.
+ * In a larger ring, an evenly spaced sample of gaps gives equally good results. Above twice this
+ * size the sample is halved, which keeps planning fast for a thousand nodes.
  */
 const MOST_TRIED = 2048
-/** The gaps that are tried for each of many tokens: they follow each other, and the next token goes on behind them. */
+/**
+ * In quick mode each token tries this many consecutive gaps, and the next token continues after
+ * them.
+ */
 const TRIED_QUICKLY = 128
-/** How often each token is placed again at most; only once in large rings, in which not all gaps are tried. */
+/**
+ * How many times each token is removed and placed again, at most. Only once if the gaps are
+ * sampled.
+ */
 const MOST_ROUNDS = 3
 
-/** Some gaps of a zone: of `length` gaps from `from` on, each one whose place is `start` modulo `stride`. */
+/**
+ * A subset of a zone's gaps: of the `length` gaps starting at `from`, those whose offset is `start`
+ * modulo `stride`.
+ */
 interface Sample {
   readonly from: number
   readonly length: number
@@ -42,17 +63,20 @@ export class TokenPlacer {
   private readonly zone: Zone
   private readonly node: number
   private readonly crowd: Crowd
-  /** The weight of each node; that of the joiner is a little less than its own, see NEWCOMER. */
+  /** Node weights, with the joining node's scaled by `NEWCOMER`. */
   private readonly weights: Float64Array
   private readonly evenness: number
   private readonly isQuick: boolean
   private readonly effect = newEffect()
   private readonly count: number
-  /** How many tokens were placed, and the gap at which the next sample begins if few gaps are tried. */
+  /**
+   * These two advance the sample from token to token: the count in normal mode, and the cursor (the
+   * next gap to try) in quick mode.
+   */
   private placed = 0
   private cursor = 0
 
-  /** @param isQuick tries only few gaps for each token, see TRIED_QUICKLY */
+  /** @param isQuick try only `TRIED_QUICKLY` gaps per token */
   constructor(zone: Zone, node: number, count: number, crowd: Crowd, isQuick: boolean) {
     this.zone = zone
     this.node = node
@@ -66,7 +90,7 @@ export class TokenPlacer {
   }
 
   // ANCHOR: settle
-  /** Places all tokens of the node. */
+  /** Places all of the node's tokens, refines their positions, and returns them. */
   settle(): Token[] {
     const { zone, count, isQuick, effect } = this
     for (let i = 0; i < count; i++) this.place()
@@ -84,7 +108,7 @@ export class TokenPlacer {
   }
   // ANCHOR_END: settle
 
-  /** The tokens of the node, in the order of the zone. */
+  /** Returns the indexes of the node's tokens, in ring order. */
   private own(): number[] {
     const { first, next, owners, size } = this.zone
     const found: number[] = []
@@ -93,7 +117,10 @@ export class TokenPlacer {
     return found
   }
 
-  /** The measure that is minimised: the sum of the squared shares by weight, and of the squared gaps. */
+  /**
+   * The cost to minimize: the sum of squared ownership divided by weight, plus the weighted sum of
+   * squared gap widths.
+   */
   private unevenness(): number {
     const { loads, widths, next, size, first } = this.zone
     let sum = 0
@@ -116,8 +143,8 @@ export class TokenPlacer {
   }
 
   /**
-   * Adds a token at the place of the sample that changes the unevenness the most. It is one long function, because it tries
-   * millions of gaps.
+   * Inserts a token at the sampled position that reduces the cost most. Kept as one long function
+   * for speed, since it evaluates millions of gaps.
    */
   private place(): void {
     const { zone, node, weights, evenness, crowd, effect } = this
@@ -135,7 +162,7 @@ export class TokenPlacer {
       if (i % stride !== start) continue
       zone.weigh(effect, gap, node)
       const { taker, losers, gain } = effect
-      /** The part of the change that does not depend on the place within the gap. */
+      /** The part of the cost change that does not depend on the position within the gap. */
       let fixed = 0
       for (let k = 0; k < losers; k++) {
         const index = loser[k] ?? 0
@@ -152,7 +179,7 @@ export class TokenPlacer {
       }
       const most = widths[gap] ?? 0
       const weight = taker < 0 ? 0 : (weights[taker] ?? 0)
-      /** The distance from the beginning of the gap at which the derivative of the unevenness is 0. */
+      /** The distance from the start of the gap at which the cost's derivative is 0. */
       let ideal = most / 2
       if (taker >= 0)
         ideal =
@@ -165,7 +192,8 @@ export class TokenPlacer {
         if (taker >= 0) change += (width * width - 2 * load * width) / weight
         change = fixed + (change - evenness * 2 * width * (most - width))
         if (crowd.size > 0) {
-          // Other tokens in the gap only take room away.
+          // Prune using an upper bound: tokens of other racks in this gap can only lower the
+          // spacing score.
           if (change - evenness * CROWD * (width * (most - width)) >= least) continue
           const left = shareBetween(MIN_TOKEN, zone.tokenAt(before[gap] ?? 0))
           change -= evenness * CROWD * crowd.room(left, width, most)
@@ -183,7 +211,7 @@ export class TokenPlacer {
   }
 }
 
-/** A place within a gap that leaves room on both sides. */
+/** Clamps a position so that it keeps a minimum distance from both ends of the gap. */
 function within(place: number, most: number): number {
   const least = most * LEAST_PART
   const greatest = most * (1 - LEAST_PART)
@@ -193,11 +221,14 @@ function within(place: number, most: number): number {
 // ---- The tokens of other racks ----
 
 /**
- * They matter when the tokens of one rack are chosen. Each rack is balanced by itself, but a token just behind one of another
- * rack would own hardly any primary range.
+ * The tokens of the other racks in a datacenter. Each rack is balanced independently, but a token
+ * placed just after another rack's token would own almost no primary range.
  */
 export class Crowd {
-  /** The tokens as shares of the ring from the least token, ascending; bounded by the tokens of the ring. */
+  /**
+   * Ascending positions, as fractions of the ring from the minimum token; bounded by the ring's
+   * tokens.
+   */
   private readonly places: Float64Array
 
   constructor(places: Float64Array) {
@@ -209,9 +240,12 @@ export class Crowd {
   }
 
   /**
-   * How well a new token divides the gap between its neighbours: the product of the two parts.
+   * Scores how evenly a new token splits the space between its nearest neighbours in any rack, as
+   * the product of the two distances.
    *
-   * @param left the beginning of a gap of the own rack, which is `gap` wide; the token is `width` behind it
+   * @param left the start of a gap in the node's own rack
+   * @param width the new token's distance from that start
+   * @param gap the width of the gap
    */
   room(left: number, width: number, gap: number): number {
     const { places } = this
@@ -225,7 +259,7 @@ export class Crowd {
     return Math.min(behind, width) * Math.min(ahead, gap - width)
   }
 
-  /** How many tokens there are before a place. */
+  /** Counts the tokens before a position. */
   countBefore(place: number): number {
     const { places } = this
     let low = 0
@@ -239,13 +273,16 @@ export class Crowd {
   }
 }
 
-/** The clockwise distance between two places, 0..1. */
+/** The clockwise distance between two positions, as a fraction of the ring. */
 function distance(from: number, to: number): number {
   const way = to - from
   return way < 0 ? way + 1 : way >= 1 ? way - 1 : way
 }
 
-/** The tokens in the datacenter of a part that belong to other parts. */
+/**
+ * Collects the tokens of the other racks in the balancing domain's datacenter. Empty unless the
+ * domain is a single rack.
+ */
 export function crowdOf(ring: Ring, part: Part): Crowd {
   if (part.rack === undefined) return new Crowd(new Float64Array())
   const own = new Set(part.nodes.map(({ id }) => id))

@@ -1,13 +1,13 @@
 /**
- * A token: a signed 64-bit place on the ring, held as a signed high and an unsigned low half.
- * Tokens wrap: after 2^63-1 comes -2^63. The text form is decimal, as Cassandra prints it; only
- * that form passes through BigInt.
+ * A token is a signed 64-bit position on the ring, stored as a signed high half and an unsigned low
+ * half. Tokens wrap from 2^63-1 to -2^63. The text form is decimal, as in Cassandra; BigInt is used
+ * only for that conversion.
  */
 import { at } from '../base/assert.js'
 import { encodeUtf8, utf8Length, writeUtf8 } from '../base/utf8.js'
 import { hashInto } from './murmur3.js'
 
-/** A place on the ring, -2^63 to 2^63-1, in two halves. */
+/** A position on the ring, from -2^63 to 2^63-1, as two 32-bit halves. */
 export interface Token {
   /** Upper 32 bits, -2^31..2^31-1. */
   readonly hi: number
@@ -18,15 +18,14 @@ export interface Token {
 /** The token of the empty key, and of no other key. */
 export const MIN_TOKEN: Token = { hi: -0x80000000, lo: 0 }
 
-/** 2^32, the weight of the upper half. */
 const WORD = 4294967296
 const scratch = new Int32Array(2)
-/** Texts are written here to be hashed; a longer one gets bytes of its own. */
+/** Scratch space for encoding string keys before hashing. Longer keys get their own buffer. */
 const written = new Uint8Array(1024)
 
 /**
- * The token of a key, as Cassandra's Murmur3Partitioner gives it. Text is hashed as UTF-8.
- * Source: org.apache.cassandra.dht.Murmur3Partitioner.getToken, normalize.
+ * Returns a key's token, as computed by Cassandra's Murmur3Partitioner. Strings are hashed as
+ * UTF-8. Source: org.apache.cassandra.dht.Murmur3Partitioner.getToken, normalize.
  */
 export function tokenOf(key: Uint8Array | string): Token {
   tokenInto(scratch, key)
@@ -34,8 +33,8 @@ export function tokenOf(key: Uint8Array | string): Token {
 }
 
 /**
- * Writes the token of a key into `out`: the upper half first, both halves signed. It allocates nothing,
- * except for long text.
+ * Writes a key's token into `out` as two signed halves, upper half first. Allocates only for long
+ * strings.
  */
 export function tokenInto(out: Int32Array, key: Uint8Array | string): void {
   if (typeof key === 'string') hashText(out, key)
@@ -54,13 +53,16 @@ function hashText(out: Int32Array, key: string): void {
   hashInto(out, written, length)
 }
 
-/** The first 64 bits of the hash of a key. `tokenOf` gives the same, except for the empty key and MIN_TOKEN. */
+/**
+ * Returns the first 64 bits of a key's hash. Equal to `tokenOf`, except for the empty key and for
+ * keys that hash to MIN_TOKEN.
+ */
 export function hashOf(key: Uint8Array): Token {
   hashInto(scratch, key)
   return { hi: scratch[0] ?? 0, lo: (scratch[1] ?? 0) >>> 0 }
 }
 
-/** Compares tokens as signed numbers: -1 where `a` is less, 1 where it is greater. */
+/** Compares tokens as signed numbers. Returns -1 if `a` is less, 0 if equal, and 1 if greater. */
 export function compareTokens(a: Token, b: Token): -1 | 0 | 1 {
   if (a.hi !== b.hi) return a.hi < b.hi ? -1 : 1
   return a.lo === b.lo ? 0 : a.lo < b.lo ? -1 : 1
@@ -70,25 +72,28 @@ export function sameToken(a: Token, b: Token): boolean {
   return a.hi === b.hi && a.lo === b.lo
 }
 
-/** In order, each once. */
+/** Returns the tokens sorted and without duplicates. */
 export function distinctTokens(tokens: readonly Token[]): Token[] {
   const sorted = [...tokens].sort(compareTokens)
   return sorted.filter((token, i) => i === 0 || !sameToken(token, at(sorted, i - 1)))
 }
 
-/** The clockwise distance between two tokens as a share of the ring: from 0, when they are equal, to just below 1. */
+/** The clockwise distance between two tokens as a fraction of the ring, in [0, 1). */
 export function shareBetween(from: Token, to: Token): number {
   return shareOfHalves(from.hi, from.lo, to.hi, to.lo)
 }
 
-/** The same as `shareBetween`, for tokens whose halves are in arrays. */
+/** Like `shareBetween`, but takes the halves separately, for tokens stored in typed arrays. */
 export function shareOfHalves(fromHi: number, fromLo: number, toHi: number, toLo: number): number {
   const lo = toLo - fromLo
   const hi = (toHi - fromHi - (lo < 0 ? 1 : 0)) >>> 0
   return (hi * WORD + (lo < 0 ? lo + WORD : lo)) / (WORD * WORD)
 }
 
-/** The token at a distance clockwise from `from`. @param share of the ring, above -1 and below 1; negative: back */
+/**
+ * Returns the token at a clockwise distance from `from`.
+ * @param share a fraction of the ring in (-1, 1); negative values move counterclockwise
+ */
 export function stepFrom(from: Token, share: number): Token {
   const size = share < 0 ? -share : share
   const hi = Math.floor(size * WORD)
@@ -106,27 +111,30 @@ function subtract(token: Token, hi: number, lo: number): Token {
   return { hi: (token.hi - hi - (rest < 0 ? 1 : 0)) | 0, lo: rest >>> 0 }
 }
 
-/** The token after `token`. After the greatest comes the least. */
+/** Returns token + 1, wrapping from the maximum to the minimum. */
 export function nextToken(token: Token): Token {
   return add(token, 0, 1)
 }
 
-/** The token before `token`. Before the least comes the greatest. */
+/** Returns token - 1, wrapping from the minimum to the maximum. */
 export function previousToken(token: Token): Token {
   return subtract(token, 0, 1)
 }
 
-/** A token as the decimal number that Cassandra shows. */
+/** Formats a token in decimal, as Cassandra does. */
 export function formatToken(token: Token): string {
   return ((BigInt(token.hi) << 32n) | BigInt(token.lo)).toString()
 }
 
-/** Names a token, faster than `formatToken`. */
+/** A string key for maps and sets. Faster than `formatToken`. */
 export function textOf({ hi, lo }: Token): string {
   return `${hi} ${lo}`
 }
 
-/** Reads a decimal number. @returns undefined for other text, and beyond -2^63..2^63-1 */
+/**
+ * Parses a decimal token.
+ * @returns undefined if the text is not an integer from -2^63 to 2^63-1
+ */
 export function parseToken(text: string): Token | undefined {
   if (!/^[+-]?\d{1,20}$/.test(text)) return undefined
   const value = BigInt(text.startsWith('+') ? text.slice(1) : text)

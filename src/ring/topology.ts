@@ -1,4 +1,7 @@
-/** Reads a topology file: nodes with their tokens, and the replication. It reports all problems of a file at once. */
+/**
+ * Validates a topology file, which lists nodes with their tokens and the replication. All problems
+ * are reported at once.
+ */
 import { nearest } from '../base/nearest.js'
 import { beginningOf } from '../base/shown.js'
 import { USUAL_RACK, type TokenClaim } from './member.js'
@@ -9,12 +12,12 @@ import { formatToken, parseToken, type Token } from './token.js'
 export interface Topology {
   readonly strategy: Strategy
   readonly replication: Replication
-  /** In the order of the file. */
+  /** In file order. */
   readonly nodes: readonly TokenClaim[]
 }
 
 export interface TopologyProblem {
-  /** Such as `nodes[3].tokens[1]`; '' for the file as a whole. */
+  /** The path to the invalid value, such as `nodes[3].tokens[1]`, or '' for the file as a whole. */
   readonly place: string
   readonly says: string
 }
@@ -23,7 +26,7 @@ export type TopologyRead =
   | { readonly kind: 'topology'; readonly topology: Topology }
   | { readonly kind: 'refused'; readonly problems: readonly TopologyProblem[] }
 
-/** The most tokens of a file: twice those of 1,000 nodes with 256 each. */
+/** About twice the tokens of 1,000 nodes with 256 each. */
 export const MOST_FILE_TOKENS = 524288
 const STRATEGIES: readonly Strategy[] = ['SimpleStrategy', 'NetworkTopologyStrategy']
 const FILE_KEYS = ['strategy', 'replication', 'nodes']
@@ -32,7 +35,10 @@ const NODE_KEYS = ['name', 'dc', 'rack', 'weight', 'tokens']
 type Fields = Readonly<Record<string, unknown>>
 type Report = (place: string, says: string) => void
 
-/** @param given the value of the file, from a JSON or YAML parser */
+/**
+ * Validates and converts a topology.
+ * @param given the file's content, as returned by a JSON or YAML parser
+ */
 export function readTopology(given: unknown): TopologyRead {
   const problems: TopologyProblem[] = []
   const report: Report = (place, says) => problems.push({ place, says })

@@ -1,7 +1,7 @@
 /**
- * The data that has to move between two placements: for each range the new replicas, and the source of each. The source is
- * the replica that the new one replaces. With any other one, a later quorum could miss an acknowledged write
- * (CASSANDRA-2434).
+ * Computes the streaming between two placements: the new replicas of each range, and the source for
+ * each. The source is the replica being replaced. With any other source, a later quorum could miss
+ * an acknowledged write (CASSANDRA-2434).
  */
 import type { Member } from './member.js'
 import { placeOf, type Placement } from './placement.js'
@@ -12,28 +12,37 @@ import { compareTokens, sameToken, type Token } from './token.js'
 export interface Transfer {
   readonly range: Range
   readonly target: Member
-  /** The replica that the target replaces; undefined for an additional copy. */
+  /** The replica that the target replaces, or undefined if the target is an additional replica. */
   readonly source: Member | undefined
-  /** The other old replicas, in case the source is dead; those in the datacenter of the target first. */
+  /**
+   * The other old replicas, as fallbacks if the source is down. Those in the target's datacenter
+   * come first.
+   */
   readonly others: readonly Member[]
   readonly dc: string
-  /** The width of the range as a share of the ring. */
+  /** The width of the range as a fraction of the ring. */
   readonly share: number
 }
 
-/** The replicas of a range before and after. */
+/** A range's replicas before and after a change. */
 export interface Parties {
   readonly olds: readonly Member[]
   readonly news: readonly Member[]
 }
 
-/** A range whose replicas change. Ranges with the same `parties` share that object, so that it can be a key in a map. */
+/**
+ * A range whose replicas change. Ranges with the same replica change share one object, so that it
+ * can serve as a map key.
+ */
 export interface Difference {
   readonly range: Range
   readonly parties: Parties
 }
 
-/** The ranges whose replicas change, in token order. @param everywhere whether to return all other ranges too */
+/**
+ * Returns the ranges whose replicas change, in token order.
+ * @param everywhere also return the unchanged ranges
+ */
 export function differences(before: Placement, after: Placement, everywhere = false): Difference[] {
   const found: Difference[] = []
   const [a, b] = [before.ring, after.ring]
@@ -56,7 +65,7 @@ export function differences(before: Placement, after: Placement, everywhere = fa
   return found
 }
 
-/** The last token of either ring before these positions. */
+/** Returns the latest token of either ring before positions `i` and `j`. */
 function borderBefore(a: Ring, i: number, b: Ring, j: number): Token {
   const isFirst = i === 0 && j === 0
   const old = isFirst ? a.size : i
@@ -66,14 +75,19 @@ function borderBefore(a: Ring, i: number, b: Ring, j: number): Token {
   return next === 0 || compareTokens(last, b.tokenAt(next - 1)) > 0 ? last : b.tokenAt(next - 1)
 }
 
-/** Which ring has the next token: below 0 the first, above 0 the second, 0 both. */
+/**
+ * Negative if ring `a` has the next token, positive if ring `b` has, and 0 if the tokens are equal.
+ */
 function orderAt(a: Ring, i: number, b: Ring, j: number): number {
   if (i === a.size || j === b.size) return i === a.size ? 1 : -1
   const upper = (a.tokens.hi[i] ?? 0) - (b.tokens.hi[j] ?? 0)
   return upper === 0 ? (a.tokens.lo[i] ?? 0) - (b.tokens.lo[j] ?? 0) : upper
 }
 
-/** A function that tells whether two ranges have the same replicas in the same order. */
+/**
+ * Returns a predicate for whether an old range and a new range have the same replicas in the same
+ * order.
+ */
 function comparison(before: Placement, after: Placement): (old: number, next: number) => boolean {
   const { width } = before
   if (width !== after.width) return () => false
@@ -87,10 +101,13 @@ function comparison(before: Placement, after: Placement): (old: number, next: nu
   }
 }
 
-/** The transfers between two placements, in order of their ranges. Neighbouring ranges with equal replicas are joined. */
+/**
+ * Returns the transfers between two placements, in range order. Adjacent ranges with the same
+ * sources and target are merged.
+ */
 export function transfer(before: Placement, after: Placement): Transfer[] {
   const found: { range: Range; readonly moving: Moving }[] = []
-  /** The last entry of each target; at most one for each member. */
+  /** The latest entry for each target; at most one per member. */
   const last = new Map<string, (typeof found)[number]>()
   const known = new Map<Parties, Moving[]>()
   for (const { range, parties } of differences(before, after)) {
@@ -113,12 +130,12 @@ export function transfer(before: Placement, after: Placement): Transfer[] {
   })
 }
 
-/** The data that these transfers copy, as a share of the ring. */
+/** The total data streamed by these transfers, as a fraction of the ring. */
 export function movedShare(transfers: readonly Transfer[]): number {
   return transfers.reduce((sum, { share }) => sum + share, 0)
 }
 
-/** The replicas of a range as a text, with one character for each. */
+/** Encodes a range's replicas as a map key, one character per replica. */
 function keyOf(placement: Placement, position: number): string {
   const table = placement.table()
   const end = (position + 1) * placement.width
@@ -133,7 +150,10 @@ interface Moving {
   readonly others: readonly Member[]
 }
 
-/** Finds a source for each new replica: an old one that it replaces, if possible in its rack, else in its datacenter. */
+/**
+ * Pairs each new replica with an old one that it replaces, preferring the same rack and then the
+ * same datacenter.
+ */
 function differ({ olds, news }: Parties, after: Placement): Moving[] {
   const gains = news.filter(({ id }) => olds.every((member) => member.id !== id))
   const losses = olds.filter(({ id }) => news.every((member) => member.id !== id))

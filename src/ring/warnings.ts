@@ -1,4 +1,7 @@
-/** Warnings for placements that are allowed but unwise, each in one sentence with a figure. */
+/**
+ * Warnings about placements that are valid but risky. Each is one sentence with the relevant
+ * numbers.
+ */
 import { weightOf } from './member.js'
 import { groupsOf, type RackShare } from './ownership.js'
 import { placeOf, type Placement } from './placement.js'
@@ -6,16 +9,24 @@ import { factorsOf } from './replication.js'
 
 export interface Warning {
   readonly kind:
-    'rf-unreachable' | 'few-racks' | 'small-rack' | 'hot-node' | 'no-copies' | 'same-name'
+    | 'rf-unreachable'
+    | 'few-racks'
+    | 'small-rack'
+    | 'hot-node'
+    | 'no-copies'
+    | 'same-name'
   /** The datacenter, rack or node concerned. */
   readonly about: string
   readonly says: string
 }
 
-/** A node is called hot when it owns more than this multiple of the mean of its rack. */
+/** A node is hot if it owns more than this multiple of its rack's mean. */
 const HOT = 1.1
 
-/** @param isRebalanced whether the placement is what a rebalance has made: another one is not advised then */
+/**
+ * @param isRebalanced whether the placement results from a rebalance, in which case another is not
+ *   recommended
+ */
 export function warningsOf(placement: Placement, isRebalanced = false): Warning[] {
   const groups = groupsOf(placement)
   return [
@@ -26,7 +37,10 @@ export function warningsOf(placement: Placement, isRebalanced = false): Warning[
   ]
 }
 
-/** A plan knows nodes by their names alone: it cannot tell a new one from the one that had its name. */
+/**
+ * A plan identifies nodes only by name, so it cannot distinguish a new node from a removed one with
+ * the same name.
+ */
 export function sameName(name: string): Warning {
   const taken = `${name} is removed and added again, so the plan assumes that it keeps its data`
   const says = `${taken}: give the new node another name to count all the data that it streams`
@@ -60,7 +74,10 @@ function fewRacks(dc: string, racks: number, copies: number): Warning {
   return { kind: 'few-racks', about: dc, says }
 }
 
-/** Racks whose nodes own more than those of another: mostly they are fewer, and all racks hold equally many copies. */
+/**
+ * Warns about racks whose nodes own more than those of another rack. Usually such a rack has fewer
+ * nodes but stores the same number of replicas.
+ */
 function smallRacks(racks: readonly RackShare[]): Warning[] {
   const { mean: least, rack: lightest } = racks.reduce((a, b) => (b.mean < a.mean ? b : a))
   return racks
@@ -73,7 +90,10 @@ function smallRacks(racks: readonly RackShare[]): Warning[] {
     })
 }
 
-/** The ratio of a rack with the best tokens. No node has more than all data: what its weight asks beyond that, others hold. */
+/**
+ * The lowest imbalance that any tokens could achieve in a rack. A node cannot own more than all
+ * data, so if its weight calls for more, the other nodes own the difference.
+ */
 function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placement): number {
   const weights = ring.members
     .filter((member) => {

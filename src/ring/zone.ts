@@ -1,10 +1,11 @@
 /**
- * The tokens of one datacenter or rack, with the exact share of each node, which is kept up to date while tokens are added
- * and removed. Nothing outside matters, because each datacenter has replicas of its own. A change of a token affects only
- * the ranges whose replicas it can change, so it is fast.
+ * A zone is a mutable working copy of the tokens of one datacenter or rack. It keeps each node's
+ * exact ownership up to date as tokens are inserted and removed. Other zones are irrelevant,
+ * because each datacenter has its own replicas. An update is fast because it visits only the ranges
+ * whose replicas can change.
  *
- * A token is known by a number, and linked to its neighbours, so that nothing has to move when another one comes or goes.
- * The gap of a token is the range that ends at it.
+ * Tokens are identified by index and form a doubly linked list, so insertion and removal move no
+ * data. A token's gap is the range that ends at it.
  */
 import { at, known } from '../base/assert.js'
 import { grouped } from '../base/grouped.js'
@@ -15,65 +16,82 @@ import { placeOf } from './placement.js'
 import type { Replication } from './replication.js'
 import type { Ring } from './ring.js'
 
-/** How a new token in a gap would change the shares. That part of it does not depend on the place within the gap. */
+/**
+ * How inserting a token into a gap would change ownership. Covers only the part that does not
+ * depend on the position within the gap.
+ */
 export interface GapEffect {
-  /** The share that the node gains of the ranges before the gap. */
+  /** The ownership that the token's node gains from the ranges before the gap. */
   gain: number
-  /** How many nodes lose shares of these ranges, which ones, and how much. Only the first `losers` entries count. */
+  /**
+   * The number of nodes that lose ownership of those ranges. The next two arrays hold that many
+   * node indexes and amounts.
+   */
   losers: number
   readonly loser: Uint16Array
   readonly loss: Float64Array
   /**
-   * The node that loses the part of the gap that the new token takes; NOBODY if the node of the token has that part
-   * already, and FREE if it is an additional copy.
+   * The node that loses the part of the gap that the new token takes. `NOBODY` if the token's node
+   * already replicates that part, and `FREE` if it becomes an additional replica.
    */
   taker: number
 }
 
-/** The most nodes that lose data in one effect. Ranges further back are ignored. */
+/** Limit on the losses recorded in one effect. Ranges further back are ignored. */
 const LOSERS_MAX = 256
-/** Instead of a node: no node loses data, because the token changes nothing there. */
+/**
+ * Sentinel node index: no node loses data, because the token does not change the range's replicas.
+ */
 export const NOBODY = -1
-/** Instead of a node: no node loses data, because a replica was missing there. */
+/** Sentinel node index: no node loses data, because the range was short of a replica. */
 export const FREE = -2
-/** Instead of a node: all replicas of that range come before the token. */
+/**
+ * Sentinel node index: the range's replica selection is decided before it reaches the new token.
+ */
 const UNREACHED = -3
 
 export class Zone {
-  /** At most the members of a ring. */
+  /** Bounded by the members of the ring. */
   readonly nodes: readonly Member[]
   readonly weights: Float64Array
-  /** The share of each node, copies included; the sum is `replicas`. */
+  /** Each node's effective ownership, including replicas. Sums to `replicas`. */
   readonly loads: Float64Array
   readonly replicas: number
-  /** How many replicas of a range may be in a rack that has one already, because there are fewer racks than copies. */
+  /**
+   * How many of a range's replicas may go to racks that already have one, because there are fewer
+   * racks than replicas.
+   */
   private readonly repeats: number
   private readonly rackOf: Uint32Array
   /** The number of tokens. */
   size: number
-  /** The token with which the zone begins. */
+  /** The index of the first token. */
   first = 0
-  /** For each token, like all arrays down to `widths`: the next one clockwise, and the one before. */
+  /**
+   * Links to the next token clockwise and to the previous one. This and the following arrays are
+   * indexed by token.
+   */
   readonly next: Uint32Array
   readonly before: Uint32Array
   readonly hi: Int32Array
   readonly lo: Uint32Array
-  /** The index of its node. */
+  /** The index of the node that owns each token. */
   readonly owners: Uint16Array
-  /** The width of its gap, as a share of the ring. */
+  /** The width of each token's gap, as a fraction of the ring. */
   readonly widths: Float64Array
-  /** The numbers that no token has; the next one gets the last. At most as many as there is room for. */
+  /** A stack of unused token indexes; bounded by the capacity. */
   private readonly free: number[] = []
-  /** For each node, the number of the last walk that found it as a replica. */
+  /** For each node, the last walk that selected it as a replica. */
   private readonly takenIn: Float64Array
-  /** For each rack, the number of the last walk that met it. */
+  /** For each rack, the last walk that selected a replica in it. */
   private readonly metIn: Float64Array
   private walks = 0
 
   /**
-   * @param factor the number of copies, at least 1
-   * @param tokens with the indices of their nodes; their positions become their numbers
-   * @param more how many tokens there may be beside these
+   * @param factor the replication factor, at least 1
+   * @param tokens the initial tokens with their node indexes; each token's position becomes its
+   *   index
+   * @param more how many additional tokens can be inserted
    */
   constructor(nodes: readonly Member[], factor: number, tokens: Sorted, more = 0) {
     const racks = new Map<string, number>()
@@ -113,7 +131,6 @@ export class Zone {
     return { hi: at(this.hi, token), lo: at(this.lo, token) }
   }
 
-  /** Computes all shares again. */
   recount(): void {
     const { loads, widths, next } = this
     const found = new Uint16Array(this.replicas)
@@ -128,7 +145,7 @@ export class Zone {
     }
   }
 
-  /** Computes the effect of a token of `node` in the gap of another. */
+  /** Computes into `effect` what would change if `node` got a new token in the given gap. */
   weigh(effect: GapEffect, gap: number, node: number): void {
     const { before, owners, widths, takenIn, size, replicas } = this
     const { loser, loss } = effect
@@ -145,7 +162,8 @@ export class Zone {
     let other = UNREACHED
     for (let back = 1; back < size; back++) {
       range = before[range] ?? 0
-      // A further token of a node that comes before the gap anyway changes nothing.
+      // If this range's owner was already selected before the gap in the previous walk, the result
+      // is the same.
       if (back === 1 || takenIn[owners[range] ?? 0] !== this.walks - 1)
         other = this.displaced(range, gap, node)
       if (other === UNREACHED) break
@@ -162,8 +180,8 @@ export class Zone {
   }
 
   /**
-   * The share of the ring before a gap that a token there can change, whichever node it is for, and even if any one other
-   * token is taken out.
+   * An upper bound on the fraction of the ring before a gap that a token inserted there can affect.
+   * It holds for any node, even after any one other token is removed.
    */
   spanBefore(gap: number): number {
     const { before, owners, widths, rackOf, takenIn, metIn, size, replicas } = this
@@ -187,14 +205,14 @@ export class Zone {
   }
 
   /**
-   * Adds a token of `node` in the gap of another.
+   * Inserts a token for `node` into a gap.
    *
-   * @param width the distance from the token before it
-   * @param effect what `weigh` gives for it
-   * @returns its number
+   * @param width the distance from the previous token
+   * @param effect the result of `weigh` for this gap and node
+   * @returns the new token's index
    */
   insert(gap: number, node: number, { hi, lo }: Token, width: number, effect: GapEffect): number {
-    const token = known(this.free.pop(), 'room for a token')
+    const token = known(this.free.pop(), 'a free token index')
     const before = at(this.before, gap)
     this.apply(effect, node, width, 1)
     this.next[before] = token
@@ -211,7 +229,10 @@ export class Zone {
     return token
   }
 
-  /** Removes a token, whose gap is joined with the next one. @param effect gets what `weigh` gives for that one now */
+  /**
+   * Removes a token and merges its gap into the next one.
+   * @param effect receives the effect of reinserting the token
+   */
   remove(token: number, effect: GapEffect): void {
     const before = at(this.before, token)
     const next = at(this.next, token)
@@ -227,7 +248,10 @@ export class Zone {
     this.apply(effect, node, width, -1)
   }
 
-  /** For each token a node that only its gap has, and a node that only the next gap has; or NOBODY. */
+  /**
+   * For each token, finds a replica of only the range before it and a replica of only the range
+   * after it, or `NOBODY`.
+   */
   borders(): { readonly leaves: Int32Array; readonly comes: Int32Array } {
     const leaves = new Int32Array(this.next.length).fill(NOBODY)
     const comes = leaves.slice()
@@ -258,7 +282,10 @@ export class Zone {
     this.loads[node] = at(this.loads, node) + share
   }
 
-  /** Finds the replicas of a range, by the rules of `Placement`. @returns how many there are */
+  /**
+   * Writes a range's replicas into `out`, by the same rules as `Placement`.
+   * @returns the number of replicas
+   */
   private replicasInto(out: Uint16Array, range: number): number {
     const { owners, next, rackOf, takenIn, metIn, size, replicas } = this
     const walk = ++this.walks
@@ -280,13 +307,17 @@ export class Zone {
   }
 
   /**
-   * The node that is no replica of a range any more when a token of `node` is added in a gap. This is one walk over the
-   * replicas as they are. From the gap on it also knows whether a node would still be taken with the new token, which
-   * has taken the place of one replica, and perhaps that of its rack.
+   * Returns the node that stops being a replica of `range` if `node` gets a token in `gap`, or a
+   * sentinel. It makes a single walk over the current replicas. Past the gap, it also checks
+   * whether each would still be selected, given that the new token uses up a replica slot and
+   * possibly its rack's slot.
    */
   private displaced(range: number, gap: number, node: number): number {
     const { owners, next, rackOf, takenIn, metIn, size, replicas } = this
-    /** Marks who is taken before the gap; the number after it marks who is taken behind it. */
+    /**
+     * This walk number marks nodes selected before the gap, and the next number those selected
+     * after it.
+     */
     const walk = this.walks + 1
     this.walks += 2
     let count = 0
@@ -307,7 +338,6 @@ export class Zone {
     const ownRack = rackOf[node] ?? 0
     const met = metIn[ownRack] === walk
     if (met && spare <= 0) return UNREACHED
-    /** The repeats that are left with the new token. */
     let left = met ? spare - 1 : spare
     for (; step < size; step++) {
       const owner = owners[token] ?? 0
@@ -330,7 +360,10 @@ export class Zone {
   }
 }
 
-/** The first of `count` nodes that is not among the first `otherCount` others, or NOBODY. */
+/**
+ * Returns the first of `count` nodes that is not among the first `otherCount` of `others`, or
+ * `NOBODY`.
+ */
 function firstOnlyIn(
   nodes: Uint16Array,
   count: number,
@@ -351,23 +384,24 @@ export function newEffect(): GapEffect {
   return { gain: 0, losers: 0, loser, loss, taker: FREE }
 }
 
-// ---- The parts of a ring ----
+// ---- Balancing domains: datacenters or racks that can be balanced independently ----
 
 export interface Part {
   readonly dc: string
-  /** Present when the part is a single rack. */
+  /** Set if the domain is a single rack. */
   readonly rack: string | undefined
-  /** The members; their racks are '' where the replication ignores these. */
+  /** The members. Their rack is '' if the replication strategy ignores racks. */
   readonly nodes: readonly Member[]
-  /** The number of copies of each row in this part. */
+  /** The number of replicas of each range within this domain. */
   readonly copies: number
 }
 
 /**
- * The parts that can be balanced independently: each datacenter or, if it has exactly as many racks as copies, each of its
- * racks, since that has one copy of everything.
+ * Splits the ring into domains that can be balanced independently. Each datacenter is one, unless
+ * its rack count equals its replication factor. Then each rack stores one replica of all data and
+ * is a domain of its own.
  *
- * @param joining the id of a member that counts although it has no tokens yet
+ * @param joining the ID of a member to include although it has no tokens yet
  */
 export function partsOf(ring: Ring, replication: Replication, joining?: string): Part[] {
   const present = new Set(ring.tokens.owners)
@@ -378,7 +412,10 @@ export function partsOf(ring: Ring, replication: Replication, joining?: string):
   return [...byDc].flatMap(([dc, nodes]) => split(dc, nodes, copiesIn(dc, replication)))
 }
 
-/** The copies in a datacenter. One without copies counts as if it had one, because it may get some later. */
+/**
+ * A datacenter's replication factor, but at least 1, because a datacenter without replicas may get
+ * some later.
+ */
 export function copiesIn(dc: string, replication: Replication): number {
   const factor = replication.kind === 'simple' ? replication.factor : replication.factors.get(dc)
   return Math.max(factor?.all ?? 1, 1)
@@ -391,8 +428,9 @@ function split(dc: string, nodes: readonly Member[], copies: number): Part[] {
 }
 
 /**
- * The zone of a part of the ring. If each node has all data, the tokens do not matter for the copies. Then the primary
- * shares are balanced, which is good when further nodes join.
+ * Creates the zone for a balancing domain. If every node stores all data, tokens do not affect
+ * effective ownership. Primary ownership is then balanced instead, which helps when more nodes
+ * join.
  */
 export function zoneOf(ring: Ring, part: Part, more = 0): Zone {
   const { nodes, copies } = part

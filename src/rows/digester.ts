@@ -1,6 +1,7 @@
 /**
- * The digest of entries in order: SHA-256 over each key and value, each after its length as four
- * bytes. Plain enough that a store in any language, or with a faster SHA-256, gets the same.
+ * The digest of an ordered list of entries: SHA-256 over each key and value, each prefixed with its
+ * four-byte length. The format is simple enough to reproduce in any language, or with a faster
+ * SHA-256.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
@@ -30,7 +31,7 @@ export class Digester {
     this.put(value)
   }
 
-  /** To be called once, after the last entry: a hash cannot go on from its end. */
+  /** Finalizes the hash. Call it once, after the last entry. */
   digest(): Digest {
     return { entries: this.entries, bytes: this.bytes, hash: bytesToHex(this.hash.digest()) }
   }
@@ -43,7 +44,10 @@ export class Digester {
   }
 }
 
-/** @param hash makes the SHA-256, where that of `Digester` is too slow */
+/**
+ * Computes the digest of a list of entries.
+ * @param hash creates a SHA-256 that is faster than the default one
+ */
 export function digestOf(entries: readonly Entry[], hash?: () => Hash): Digest {
   const digester = new Digester(hash?.())
   for (const entry of entries) digester.add(entry)

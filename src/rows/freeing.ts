@@ -1,10 +1,16 @@
-/** Which writes a store takes though its disk is too full for rows: without them it could never make room. */
+/**
+ * Identifies the writes that a store accepts even when its disk is too full for rows. Without them
+ * it could never free space.
+ */
 import { compareBytes } from '../base/byte-order.js'
 import type { Change } from './storage.js'
 import { BOUNDS_SPAN } from './store/bounds.js'
 import { LATEST_KEY } from './store/latest.js'
 
-/** Whether changes only delete, but for the few bytes that go before or with a deletion: bounds, and the latest stamp. */
+/**
+ * Whether the changes are only deletions, apart from the small metadata written with them: repair
+ * watermarks and the latest timestamp.
+ */
 export function isFreeing(changes: readonly Change[]): boolean {
   return changes.every(
     ({ key, value }) =>

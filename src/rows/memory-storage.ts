@@ -1,6 +1,6 @@
 /**
- * A store in memory, as one sorted array: simulations keep their rows in it, and tests compare
- * other stores with it.
+ * An in-memory store backed by a sorted array. Simulations use it for rows, and tests use it as an
+ * oracle for other stores.
  */
 import { compareBytes } from '../base/byte-order.js'
 import { countFirst } from '../base/place.js'
@@ -17,7 +17,7 @@ import { digestOf } from './digester.js'
 
 /** A `Storage` in memory, for tests and simulations. */
 export class MemoryStorage implements Storage {
-  /** In order of key; bounded by what is written. */
+  /** Sorted by key; bounded by what is written. */
   private entries: Entry[] = []
   private closed = false
 
@@ -58,7 +58,7 @@ export class MemoryStorage implements Storage {
     return Promise.resolve()
   }
 
-  /** Done at once, or rejected because the store is closed. */
+  /** Runs `work` synchronously, or rejects if the store is closed. */
   private once<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.closed) reject(new StorageError('closed', 'The store is closed.', 'Reopen it.'))
@@ -70,7 +70,7 @@ export class MemoryStorage implements Storage {
     const place = this.find(key)
     const held = this.entries[place]
     const there = held !== undefined && compareBytes(held.key, key) === 0 ? 1 : 0
-    // Copies: whoever wrote may go on using its bytes. The `slice` of a Buffer would share them.
+    // Copy the bytes, because the caller may reuse them. `slice` on a Buffer would not copy.
     const fresh = value === null ? [] : [{ key: new Uint8Array(key), value: new Uint8Array(value) }]
     this.entries.splice(place, there, ...fresh)
   }

@@ -1,6 +1,6 @@
 /**
- * What the data plane reads of the node beside it: the ring records, the members that are up, and
- * whether rows may be copied from this node or handed over to it.
+ * The data plane's read-only view of its node: the ring records, member liveness, and whether this
+ * node may stream rows out or accept rows that are handed over.
  */
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
@@ -14,7 +14,7 @@ import type { RingAccess } from './requests/replica.js'
 import type { Handed } from './copying/copy-bytes.js'
 import type { Entry } from './storage.js'
 
-/** The part that copying, handing over and deleting rows needs. */
+/** The subset of the view that streaming, handover and cleanup need. */
 export type CopySight = Pick<
   NodeSight,
   | 'self'
@@ -29,26 +29,31 @@ export type CopySight = Pick<
   | 'objectionToRows'
 >
 
-/** Why a node whose disk may be an older copy neither gives rows nor takes any. */
+/**
+ * The reason given by a node that neither serves nor accepts rows because its disk may be stale.
+ */
 export const DISTRUSTED =
   'a majority of the ring voters has not yet confirmed that the disk of this node is current'
 
-/** Who hands rows to this node, and by the record of which epoch. */
+/** The sender of handed-over rows, and the epoch of its ring record. */
 export type Handing = Pick<Handed, 'epoch' | 'by'>
 
-/** The ring as a data plane needs it, read from a node. */
+/** A data plane's read-only view of the cluster, backed by a node. */
 export class NodeSight implements RingAccess, RingReader {
   readonly self: HostId
-  /** The datacenter from the settings of the node: it counts until a record places the node. */
+  /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly given: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
     Partial<Pick<Node, 'isCurrent' | 'isMute' | 'keeps' | 'said' | 'namedRecord'>>
-  /** The list of the node from which `known` was made; bounded as that of the node is. */
+  /** The node's record list from which the cached history was built; bounded like that list. */
   private seen: readonly EncodedRecord[] = []
-  /** The last record of that list then: the node may add to the same list. */
+  /**
+   * That list's last record at the time. It is compared too, because the node may append in place.
+   */
   private newest: EncodedRecord | undefined
   /**
-   * The records without their bytes, for `history` is asked for at each request; bounded likewise.
+   * The decoded records, cached because `history` is read on every request; bounded like the node's
+   * list.
    */
   private known: readonly RingRecord[] = []
 
@@ -78,17 +83,23 @@ export class NodeSight implements RingAccess, RingReader {
     return this.node.records.at(-1)?.record
   }
 
-  /** Of the record that the node has stored and acts on; 0 before there is one. */
+  /** The epoch of the node's current ring record; 0 if it has none. */
   get epoch(): number {
     return this.record?.epoch ?? 0
   }
 
-  /** Whether its disk is known to be the latest, and no old copy that lacks acknowledged rows. */
+  /**
+   * Whether the node's disk is confirmed to be current, rather than a stale one that lacks
+   * acknowledged rows.
+   */
   get trusted(): boolean {
     return this.node.trusted
   }
 
-  /** Epoch milliseconds by the clocks of most members: what rows are stamped by. */
+  /**
+   * Returns the cluster time in epoch milliseconds, which follows the clocks of most members. Row
+   * timestamps are based on it.
+   */
   time(now: Millis): number {
     return this.node.time(now)
   }
@@ -97,24 +108,30 @@ export class NodeSight implements RingAccess, RingReader {
     return this.node.isPresent(hostId)
   }
 
-  /** Whether a member may lack writes: it was down or has started, and has not caught up since. */
+  /**
+   * Whether a member may be missing writes, because it has not caught up since it started or was
+   * down.
+   */
   isBehind(hostId: HostId): boolean {
     const isSaid = hasFeature(this.record?.features ?? 0, 'replicaFreshness')
     return isSaid && this.node.isCurrent?.(hostId) === false
   }
 
-  /** Whether a member has the same kind of data plane beside it as this node, so they can talk. */
+  /**
+   * Whether a member runs the same kind of data plane as this node, so that the two can exchange
+   * rows.
+   */
   keepsRows(hostId: HostId): boolean {
     const own = this.node.keeps?.(this.self) ?? ''
     return own !== '' && this.node.keeps?.(hostId) === own
   }
 
-  /** Whether a member is up, and gives its rows as far as is known here. */
+  /** Whether a member is up and, as far as this node knows, able to serve its rows. */
   givesRows(hostId: HostId): boolean {
     return this.node.isPresent(hostId) && this.node.isMute?.(hostId) !== true
   }
 
-  /** Whether gossip holds the member for dead. */
+  /** Whether gossip considers the member down. */
   isDown(hostId: HostId): boolean {
     return !this.node.isPresent(hostId)
   }
@@ -123,12 +140,15 @@ export class NodeSight implements RingAccess, RingReader {
     return this.record?.moves.some(({ id }) => id === move) ?? false
   }
 
-  /** Whether there still is a keyspace of this label. */
+  /** Whether a keyspace with this label still exists. */
   isKept(keyspace: string): boolean {
     return keyspaceLabelled(this.record, keyspace) !== undefined
   }
 
-  /** The gossip facts of one key, by member that is up and publishes it, this node included. */
+  /**
+   * Returns the values of one metadata key for all live members that publish it, including this
+   * node.
+   */
   said(key: string): ReadonlyMap<HostId, Uint8Array> {
     return this.node.said?.(key) ?? new Map<HostId, Uint8Array>()
   }
@@ -137,7 +157,7 @@ export class NodeSight implements RingAccess, RingReader {
     return this.node.addressOf(hostId)
   }
 
-  /** The record with the present names of its nodes, for people. */
+  /** The ring record with the current node names, for display. */
   get namedRecord(): RingRecord | undefined {
     return this.node.namedRecord?.record ?? this.record
   }
@@ -148,11 +168,12 @@ export class NodeSight implements RingAccess, RingReader {
   }
 
   /**
-   * Judges rows that are handed over by the same fence as writes: the sender deletes its own copy
-   * afterwards, and relies on the replicas that its record names.
+   * Applies the epoch fence for writes to rows that are handed over. The sender deletes its rows
+   * afterwards, so it relies on its ring record naming the right replicas.
    *
-   * @param handing absent: judged by the record of this node
-   * @returns why this node does not take the rows now, which may change; undefined: it takes them
+   * @param handing the sender and its epoch; defaults to this node's
+   * @returns the reason for rejecting the rows, which may be temporary, or undefined if they are
+   *   accepted
    */
   objectionToRows(
     entries: readonly Entry[],

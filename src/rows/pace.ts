@@ -1,45 +1,47 @@
 /**
- * Limits background work, such as copies and repair, to a number of bytes a second. All who share a pace wait
- * for each other; time in which nothing was taken is not saved up.
+ * Limits background work, such as streaming and repair, to a number of bytes per second. All users
+ * of a limiter share its rate, and idle time earns no credit.
  *
- * While clients are served the pace gives way to them. Each wait shows how late the process was woken. If it
- * was late, the processor has no time to spare, and the rate is halved, down to a sixteenth; otherwise it rises
- * again step by step. Work that needs the processor itself, such as comparing rows, is done in short turns.
+ * While clients are being served, the limiter backs off. A timer that fires late shows that the CPU
+ * is saturated, so the rate is halved, down to a sixteenth; otherwise it recovers gradually.
+ * CPU-bound work, such as comparing rows, runs in short time slices.
  */
 import { at } from '../base/assert.js'
 import type { WorkerClock } from '../base/timers.js'
 
-/** A process that is woken so many milliseconds late has too little of the processor. */
+/** A timer that fires more than this late indicates CPU saturation. */
 const LATE = 5
-/** The smallest part of the rate that is left while clients are served. */
+/** The rate never backs off below this fraction of the configured rate. */
 const LEAST = 1 / 16
-/** The factor by which that part rises after each wait that was not late. */
+/** The rate is multiplied by this after each timer that fires on time. */
 const RISE = 1.1
-/** Up to so many bytes are gathered before there is a wait: no timer is short enough for less. */
+/** Smaller amounts are accumulated before waiting, because timers are too coarse for them. */
 const SMALL = 4096
-/** Milliseconds after which whoever waits for a slow pace shows a sign of life to the node that it serves. */
+/** How often a caller that is waiting for the limiter sends a keepalive to its peer. */
 const BEAT = 5000
-/** Milliseconds of a turn of work: too short for a client to notice. */
+/** Short enough that clients do not notice. */
 const TURN = 1
-/** While clients are served, a rest of so many times its length follows each turn. */
+/**
+ * While clients are being served, each time slice is followed by a pause this many times as long.
+ */
 const REST = 9
 
 export class Pace {
   private perMilli: number
-  /** The part of the rate that is used now. */
+  /** The fraction of the configured rate currently in effect. */
   private part = 1
-  /** When the bytes that were taken so far have used up their time. */
+  /** The time at which all bytes acquired so far have been paid for. */
   private paidAt = 0
-  /** Bytes that were taken without a wait. */
+  /** Bytes acquired since the last wait. */
   private small = 0
-  /** Milliseconds of work since the last rest. */
+  /** Work time since the last pause. */
   private worked = 0
   private restedAt = 0
   private readonly isBusy: () => boolean
   private readonly time: WorkerClock
 
   /**
-   * @param rate bytes a second; 0 for no limit
+   * @param rate bytes per second; 0 for no limit
    * @param isBusy whether clients are being served
    */
   constructor(rate: number, time: WorkerClock, isBusy: () => boolean = () => false) {
@@ -48,7 +50,10 @@ export class Pace {
     this.time = time
   }
 
-  /** Changes the rate. Waits that have begun stay as long as they are. @param rate bytes a second; 0 for no limit */
+  /**
+   * Changes the rate. Waits in progress are unaffected.
+   * @param rate bytes per second; 0 for no limit
+   */
   change(rate: number): void {
     this.perMilli = rate / 1000
   }
@@ -58,7 +63,7 @@ export class Pace {
     return ended(this.taking(bytes, undefined))
   }
 
-  /** Ends when these bytes may be sent or read, and until then gives a sign of life now and then. */
+  /** Finishes when these bytes may be sent or read, and yields `sign` periodically until then. */
   async *taking<T>(bytes: number, sign: T): AsyncGenerator<T, void> {
     if (this.perMilli === 0) return
     this.small += bytes
@@ -77,7 +82,7 @@ export class Pace {
     this.feel(this.time.now() - due)
   }
 
-  /** Calls `act` for each element, in short turns with rests between them. */
+  /** Calls `act` for each element, in short time slices with pauses in between. */
   async inTurns<T>(all: readonly T[], act: (one: T) => void): Promise<void> {
     for (let next = 0; next < all.length;) {
       const from = this.time.now()
@@ -103,7 +108,7 @@ export class Pace {
   }
 }
 
-/** Waits for the end of signs that nobody needs. */
+/** Runs an iterator to its end, discarding its values. */
 export async function ended(signs: AsyncIterator<unknown>): Promise<void> {
   while ((await signs.next()).done !== true);
 }

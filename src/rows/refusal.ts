@@ -1,4 +1,4 @@
-/** The refusal of a question as a frame: its code is in the head, its message in the body. */
+/** Encodes an error as the head (error code) and body (message) of a rejection frame. */
 import { ServiceRefusal, RpcError, UNKNOWN_QUESTION, UNKNOWN_SERVICE } from '../base/rpc.js'
 import { DamagedRow, StorageError } from './storage.js'
 import { encodeUtf8, readUtf8 } from '../base/utf8.js'
@@ -14,14 +14,14 @@ function codeOf(error: unknown): string {
   return error instanceof ServiceRefusal ? error.code : ''
 }
 
-/** The error for a question that the other side has refused. */
+/** Converts a peer's rejection frame to an error. */
 export function refusalIn(head: Uint8Array, body: Uint8Array): RpcError {
   const words = readUtf8(body) ?? 'the error message is not valid UTF-8'
   const code = (readUtf8(head) ?? '') || codeOfWords(words)
   return new RpcError('refused', words, undefined, code)
 }
 
-/** The code of a refusal by an agent of 62f1bdf, which sends only the message. */
+/** Infers the error code from the message, for agents of build 62f1bdf, which send no code. */
 function codeOfWords(words: string): string {
   if (words.startsWith('there is no question ')) return UNKNOWN_QUESTION
   return words.startsWith('this node knows no ') ? UNKNOWN_SERVICE : ''

@@ -1,7 +1,7 @@
 /**
- * Everything that an agent does with the rows that it keeps, joined into one: it serves clients and other nodes, copies
- * and deletes ranges that move, and mends what replicas lack. Store, transport and clock are handed in, so that the
- * simulator runs the same parts in virtual time.
+ * Assembles the services of the embedded key-value store: serving clients and other nodes,
+ * streaming and cleaning up ranges, hinted handoff, and repair. Storage, transport and clock are
+ * injected, so that the simulator can run the same code in virtual time.
  */
 import type { Millis } from '../base/machine.js'
 import type { DataPlane } from './requests/data-plane.js'
@@ -33,18 +33,17 @@ import { Snapshots } from './copying/snapshots.js'
 import { Stop, type ServiceClock } from '../base/timers.js'
 import { ALL_ROWS } from './row.js'
 
-/** How long a hint waits for others before they go to the disk in one write. */
+/** How long hints accumulate before they are written in one batch. */
 export const HINTS_WAIT: Millis = 100
 
-/** Between two looks whether lost rows are back. */
 const REGAIN_LOOK: Millis = 1000
 
 export interface RowServicesParts {
   readonly sight: NodeSight
-  /** The rows as the disk has them. */
+  /** The underlying store, which does not repair corrupt rows. */
   readonly stored: Storage
   readonly versions: VersionedStore
-  /** Instead of `versions` for rows that are deleted because other nodes own them. */
+  /** Replaces `versions` for the cleanup of rows that other nodes now own. */
   readonly handingOver?: CleanerParts['versions']
   readonly journal: CopyJournal
   readonly hints: Hints
@@ -52,27 +51,30 @@ export interface RowServicesParts {
   readonly rpc: Rpc
   readonly settings: MoverSettings
   readonly time: ServiceClock
-  /** See `KeyValueParts.plane`. */
+  /** Overrides the default data plane. */
   readonly plane?: DataPlane<Caller>
-  /** Makes the SHA-256 of rows; without it that of `Digester`, which is slower for many rows. */
+  /** Creates the SHA-256 for row digests. The default is slower on large ranges. */
   readonly hash?: () => Hash
-  /** See `RepairParts.life`. */
+  /** Must differ after each start, so that repair rounds begun before a restart are rejected. */
   readonly life: number
   readonly repairTimes?: RepairTimes
-  /** The bytes of the rows. */
+  /** Returns the total size of the rows in bytes. */
   readonly size: () => number
   readonly command: (command: NodeCommand) => void
   readonly say: (level: 'info' | 'warn', text: string) => void
-  /** Takes the findings of the doctor. */
+  /** Reports a finding to `murmur doctor`. */
   readonly tell: (finding: Finding) => void
-  /** Told once that the rows are an older copy, such as a restored disk. */
+  /**
+   * Called once if the disk is found to be stale, for example restored from a backup, with the time
+   * that repair must reach.
+   */
   readonly onEarlier: (earlier: Millis) => void
-  /** What an earlier run was told by `onEarlier`. */
+  /** The time passed to `onEarlier` in a previous run. */
   readonly earlier?: Millis | undefined
 }
 
 export class RowServices {
-  /** Mends damaged rows from other replicas as it reads. */
+  /** Repairs corrupt rows from other replicas as it reads them. */
   readonly storage: Storage
   readonly keyValue: KeyValue
   readonly mover: Mover
@@ -85,9 +87,9 @@ export class RowServices {
   private readonly parts: RowServicesParts
   private readonly services = new ServiceRouter()
   private readonly catchUp: CatchUp
-  /** Bounds the bytes a second that this node gives to others. */
+  /** Limits the rate at which this node sends rows to other nodes. */
   private readonly pace: Pace
-  /** Ends the latest `regain`. */
+  /** Cancels the latest call to `regain`. */
   private regaining = new Stop()
 
   constructor(parts: RowServicesParts) {
@@ -173,7 +175,9 @@ export class RowServices {
     hints.doubt(misses.unsure)
   }
 
-  /** Adds a service: it answers all methods of other nodes that begin with `prefix` and a slash. */
+  /**
+   * Registers a service that handles all RPC methods whose names start with `prefix` and a slash.
+   */
   serve(prefix: string, service: Partial<Service>): void {
     this.services.add(prefix, service)
   }
@@ -190,11 +194,13 @@ export class RowServices {
   }
 
   /**
-   * The disk has lost rows, nobody knows which. By its floors this node would call them deleted, and of two replicas the
-   * other would delete them too. So it gives up its floors, and is behind until rounds have raised all of them again.
-   * Copies under way take no floors meanwhile, and their ranges are compared only once their movements have ended.
+   * Recovers after the disk has lost unknown rows. With its purge watermarks, this node would treat
+   * them as deleted, and with two replicas the other one would delete them too. It therefore resets
+   * its purge watermarks, and counts as behind until repair has raised them all again. Meanwhile
+   * streaming adopts no purge watermarks, and moving ranges are repaired only after their movements
+   * end.
    *
-   * @returns false where this node stops before, or loses rows again
+   * @returns false if the node stops first, or loses rows again
    */
   async regain(): Promise<boolean> {
     const { versions, sight, time } = this.parts
@@ -202,7 +208,7 @@ export class RowServices {
     this.regaining.end()
     const stop = (this.regaining = new Stop())
     const waitFor = async (isDone: () => Promise<boolean>): Promise<void> => {
-      // A store that fails, as on a full disk, is asked again.
+      // If the store fails, for example on a full disk, try again.
       while (!stop.isOver && !(await isDone().catch(() => false)))
         await time.sleep(REGAIN_LOOK, stop)
     }
@@ -222,7 +228,7 @@ export class RowServices {
     return !stop.isOver
   }
 
-  /** @param rate bytes of copies a second, in and out; 0 for no limit */
+  /** @param rate streaming bytes per second, inbound and outbound; 0 for no limit */
   changePace(rate: number): void {
     this.mover.changePace(rate)
     this.pace.change(rate)

@@ -1,7 +1,7 @@
 /**
- * Rows of the reference data plane as storage keys and values. Keys sort by keyspace, token and
- * key, so a range of the ring is one span of the store, or two if it wraps. The value is a version,
- * see version.ts: of two versions of a row, the one with the greater bytes is the newer.
+ * Maps rows to storage keys and values. Keys sort by keyspace, token and client key, so a ring
+ * range is one span of the store, or two if it wraps. The value is an encoded version (see
+ * `version.ts`); of two versions of a row, the bytewise greater is the newer.
  */
 import { compareBytes } from '../base/byte-order.js'
 import { readUtf8, utf8Length, writeUtf8 } from '../base/utf8.js'
@@ -18,30 +18,30 @@ import type { RowPlace } from '../cluster/plan/places.js'
 import type { Entry, Span } from './storage.js'
 import { HEAD_BYTES, readVersion, versionBytes, type Stamp, type Version } from './version.js'
 
-/** Largest key of a row, in bytes. */
+/** The longest key that a client may use. */
 export const ROW_KEY_BYTES = 32 * 1024
-/** Largest value of a row, in bytes; a tombstone has none. */
+/** The largest value that a client may write. */
 export const ROW_VALUE_BYTES = 512 * 1024
 
 /** A version of a row with its key. */
 export interface Row extends Version {
   /**
-   * The label of the keyspace in the record: the name, at most 48 letters, digits and `_`, then `@`
-   * and the epoch at which it was created.
+   * The keyspace's label: its name (at most 48 letters, digits or `_`), then `@` and the epoch at
+   * which it was created.
    */
   readonly keyspace: string
   readonly key: Uint8Array
 }
 
 const TOKEN_BYTES = 8
-/** The byte after the label of the keyspace, which never occurs in one. */
+/** Follows the keyspace label in a key. It never occurs inside a label. */
 const END = 0
-/** The longest label: a name, `@`, and an epoch of up to 16 digits. */
+/** A name, `@`, and an epoch of up to 16 digits. */
 const KEYSPACE_BYTES = 48 + 1 + 16
 
 /**
- * The storage key of a row: label, END, token, key. Labels begin with a letter, digit or `_`, so
- * storage keys below '0' are free for other uses, such as bounds and hints.
+ * Builds a row's storage key: label, terminator, token and client key. Labels start with a letter,
+ * digit or `_`, so keys below '0' are free for metadata such as watermarks and hints.
  */
 export function rowKey(keyspace: string, key: Uint8Array): Uint8Array {
   const made = beginning(keyspace, END, TOKEN_BYTES + key.length)
@@ -50,12 +50,12 @@ export function rowKey(keyspace: string, key: Uint8Array): Uint8Array {
   return made
 }
 
-/** A row as a store keeps it. */
+/** Encodes a row as a storage entry. */
 export function rowEntry(row: Row): Entry {
   return { key: rowKey(row.keyspace, row.key), value: versionBytes(row) }
 }
 
-/** The row in a stored entry; undefined where that holds none. */
+/** Decodes a storage entry. Returns undefined if it is not a row. */
 export function readRow({ key, value }: Entry): Row | undefined {
   const keyspace = keyspaceIn(key)
   const version = readVersion(value)
@@ -69,7 +69,7 @@ export function isRowSized({ key, value }: Entry): boolean {
   return key.length >= 1 + 1 + TOKEN_BYTES && value.length >= HEAD_BYTES
 }
 
-/** The token of a storage key: where on the ring the row lies. Undefined where it is no row's. */
+/** Returns the ring token in a storage key, or undefined if it is not a row key. */
 export function tokenIn(key: Uint8Array): Token | undefined {
   const end = key.indexOf(END)
   if (end < 1 || key.length < end + 1 + TOKEN_BYTES) return undefined
@@ -77,45 +77,50 @@ export function tokenIn(key: Uint8Array): Token | undefined {
   return { hi: view.getInt32(0) ^ 0x80000000, lo: view.getUint32(4) }
 }
 
-/** The keyspace of a storage key; undefined where it is no row's. */
+/** Returns the keyspace label in a storage key, or undefined if it is not a row key. */
 export function keyspaceIn(key: Uint8Array): string | undefined {
   const end = key.indexOf(END)
   return end < 1 || end > KEYSPACE_BYTES ? undefined : readUtf8(key, 0, end)
 }
 
-/** The key that the client gave a row, from its storage key. */
+/** Returns the client's key from a row's storage key. */
 export function clientKeyIn(key: Uint8Array): Uint8Array {
   return key.subarray(key.indexOf(END) + 1 + TOKEN_BYTES)
 }
 
-/** Reads the place of a row from its storage key; undefined where that is no key of a row. */
+/** Returns the keyspace and token in a storage key, or undefined if it is not a row key. */
 export function rowPlace(key: Uint8Array): RowPlace | undefined {
   const token = tokenIn(key)
   const keyspace = keyspaceIn(key)
   return token === undefined || keyspace === undefined ? undefined : { keyspace, token }
 }
 
-/** All rows of a keyspace. */
+/** Returns the span of all rows in a keyspace. */
 export function spanOfKeyspace(keyspace: string): Span {
   return { from: bound(keyspace), to: behind(keyspace) }
 }
 
-/** The rows of all keyspaces begin at '0': bounds, hints and the like lie below. */
+/**
+ * The span of all rows. Row keys start at '0'; watermarks, hints and other metadata sort before
+ * that.
+ */
 export const ALL_ROWS: Span = { from: Uint8Array.of(0x30), to: null }
 
-/** The newer of two stored values of one row, as long as no lock has to do with it. */
+/**
+ * Returns the newer of two encoded versions of a row. Valid only for rows without fencing tokens.
+ */
 export function newer(a: Uint8Array, b: Uint8Array): Uint8Array {
   return compareBytes(a, b) >= 0 ? a : b
 }
 
-/** The spans in which the rows of a range lie, in order. */
+/** Returns the storage spans that hold a ring range's rows, in key order. */
 export function spansOf(keyspace: string, { left, right }: Range): readonly Span[] {
   if (sameToken(left, right)) return [spanOfKeyspace(keyspace)]
   if (compareTokens(left, right) < 0)
     return [{ from: bound(keyspace, nextToken(left)), to: after(keyspace, right) }]
   const start = { from: bound(keyspace), to: after(keyspace, right) }
   const first = nextToken(left)
-  // A range that begins at the greatest token has nothing above that.
+  // If the range starts at the greatest token, it has no part before the wraparound.
   if (sameToken(first, MIN_TOKEN)) return [start]
   return [start, { from: bound(keyspace, first), to: behind(keyspace) }]
 }
@@ -139,8 +144,8 @@ function behind(keyspace: string): Uint8Array {
 }
 
 /**
- * The label of a keyspace, the byte `end`, and `more` bytes of room. Made without a Writer, which
- * takes ten times as long: spans are made for each question about a range.
+ * Allocates a key with the keyspace label, the byte `end`, and `more` spare bytes. Avoids `Writer`,
+ * which is ten times slower, because spans are built for every range request.
  */
 function beginning(keyspace: string, end: number, more: number): Uint8Array {
   const size = utf8Length(keyspace)
@@ -152,12 +157,12 @@ function beginning(keyspace: string, end: number, more: number): Uint8Array {
 
 function writeToken(into: Uint8Array, at: number, { hi, lo }: Token): void {
   const view = new DataView(into.buffer, into.byteOffset + at)
-  // With the sign bit flipped, bytes sort as signed tokens do.
+  // Flipping the sign bit makes the bytes sort like signed tokens.
   view.setInt32(0, hi ^ 0x80000000)
   view.setUint32(4, lo)
 }
 
-/** The stamp in a stored value; undefined where that holds no version. */
+/** Returns the timestamp of an encoded version, or undefined if it is malformed. */
 export function stampIn(value: Uint8Array): Stamp | undefined {
   return readVersion(value)?.stamp
 }

@@ -1,50 +1,53 @@
 /**
- * The store under the rows: an ordered map from bytes to bytes. Keys sort by their bytes as
- * unsigned numbers, and a prefix sorts before what it begins. The embedded engine is LevelDB;
- * simulations use a sorted array in its place. `engineContract` tests any other implementation.
+ * The storage interface beneath the rows: an ordered map from bytes to bytes. Keys sort as unsigned
+ * bytes, and a prefix sorts before any longer key. The embedded engine is LevelDB; simulations use
+ * a sorted array instead. `engineContract` tests other implementations.
  */
 
-/** Largest key that every store takes, in bytes. */
+/** The longest key that every store must accept. */
 export const KEY_BYTES = 64 * 1024
-/** Largest value that every store takes, in bytes. */
+/** The largest value that every store must accept. */
 export const VALUE_BYTES = 1024 * 1024
 
-/** Keys and values of one batch of a scan, in bytes, unless a single entry has more. */
+/** Limits the keys and values in one scan batch, unless a single entry is larger. */
 export const SCAN_BYTES = 256 * 1024
 
-/** Empty batches in a row after which the scan of an engine that is being tried counts as endless. */
+/**
+ * When an engine is tested, a scan that yields more empty batches than this in a row counts as
+ * endless.
+ */
 export const EMPTY_BATCHES = 1000
 
-/** A key with its value, both of bytes. */
+/** A key and its value. */
 export interface Entry {
   readonly key: Uint8Array
   readonly value: Uint8Array
 }
 
-/** A key that is written or deleted. */
+/** A write or deletion of one key. */
 export interface Change {
   readonly key: Uint8Array
-  /** null deletes; deleting what is not there is no error. */
+  /** null deletes the key. Deleting a missing key is not an error. */
   readonly value: Uint8Array | null
 }
 
-/** Keys from `from` on and before `to`; null where they go on to the end. */
+/** A key range from `from` (inclusive) to `to` (exclusive). A null `to` means no upper bound. */
 export interface Span {
   readonly from: Uint8Array
   readonly to: Uint8Array | null
 }
 
-/** Everything in a store: rows, and also bounds, hints and the like. */
+/** The span of everything in a store: rows, repair watermarks, hints and other metadata. */
 export const ALL_KEYS: Span = { from: new Uint8Array(), to: null }
 
-/** The least key that is greater than this one. */
+/** Returns the smallest key greater than this one. */
 export function successor(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1)
   next.set(key)
   return next
 }
 
-/** The rest of a span after a key. */
+/** Returns the part of a span that follows a key. */
 export function behind({ to }: Span, key: Uint8Array): Span {
   return { from: successor(key), to }
 }
@@ -60,62 +63,77 @@ export interface Digest {
 
 // ANCHOR: engine
 /**
- * All that an adapter for a database has to implement. Checksums, digests, deadlines, health and
- * the check for free space are added to every engine. Calls of `write` and `drop` never overlap;
- * the others come at any time.
+ * The interface that a database adapter implements. The agent adds checksums, digests, deadlines,
+ * health reporting and free-space checks on top. Calls to `write` and `drop` never overlap; the
+ * other methods may be called at any time.
  */
 export interface Engine {
-  /** undefined or null where there is no such key. */
+  /** Returns the value, or undefined or null if the key does not exist. */
   get(key: Uint8Array): Promise<Uint8Array | null | undefined>
   /**
-   * Applies all changes or none, and resolves once they are on the disk. Of several changes to one
-   * key the last counts. After a rejection the changes may or may not be there, but none appears
-   * later.
+   * Applies the changes atomically, and resolves once they are durable. The last change to a key
+   * wins. After a rejection the changes may or may not be stored, but they must not appear later.
    */
   write(changes: readonly Change[]): Promise<void>
   /**
-   * The entries of a span in order, each key once, in batches of any size that fits in memory. No
-   * snapshot is needed, for rows are merged by their versions: entries written or dropped during
-   * the scan may appear or not, all others must. The caller may leave the loop early.
+   * Yields the entries of a span in key order, each key once, in batches of any size that fits in
+   * memory. No snapshot is needed, because rows are merged by version: entries written or dropped
+   * during the scan may or may not appear, and all others must. The caller may stop iterating
+   * early.
    */
   scan(span: Span): AsyncIterable<readonly Entry[]>
-  /** Deletes every entry of a span. Need not be atomic: after a crash some may be left. */
+  /**
+   * Deletes every entry in a span. It need not be atomic: some entries may remain after a crash.
+   */
   drop(span: Span): Promise<void>
-  /** Resolves after all calls under way have ended. */
+  /** Closes the engine. Resolves after all in-flight calls have finished. */
   close(): Promise<void>
 }
 // ANCHOR_END: engine
 
 /**
- * An engine as the data plane uses it. No batch of a scan is empty, and none has more than
- * SCAN_BYTES unless it is a single entry. After `close` every call rejects as closed.
+ * An engine as the data plane uses it. Scan batches are never empty, and exceed `SCAN_BYTES` only
+ * if they hold a single entry. After `close`, every call rejects with the code `closed`.
  */
 export interface Storage extends Engine {
-  /** undefined where there is no such key. */
+  /** Returns the value, or undefined if the key does not exist. */
   get(key: Uint8Array): Promise<Uint8Array | undefined>
   /**
-   * The same at once, for keys that it has in memory. null: there is no such key; undefined: only `get`
-   * can tell.
+   * Looks a key up synchronously in the cache. Returns null if the key is known not to exist, and
+   * undefined on a cache miss.
    */
   recent?(key: Uint8Array): Uint8Array | null | undefined
-  /** The same of many keys by one question, which a single damaged value fails. Absent, or no list: it cannot. */
+  /**
+   * Reads many keys in one call, which fails if any value is corrupt. Stores without support omit
+   * the method or return undefined.
+   */
   getEach?(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[] | undefined>
-  /** The digest of the entries of a span, in order. */
+  /** Computes the digest of a span's entries, in key order. */
   digest(span: Span): Promise<Digest>
-  /** Gives the room of deleted entries between two keys back to the disk; later, where a scan still sees them. Absent: it needs no such call. */
+  /**
+   * Reclaims the disk space of deleted entries between two keys, deferring that while a scan still
+   * sees them. Absent if the store needs no such call.
+   */
   compact?(from: Uint8Array, to: Uint8Array): Promise<void>
-  /** It never refuses a write for one of its rows: a write that fails need not be tried in parts. */
+  /**
+   * Set if the store never rejects a batch because of one of its rows, so that a failed batch need
+   * not be retried in parts.
+   */
   readonly takesAnyRow?: true
 }
 
 /**
- * full: the disk has no room; nothing was changed, and the same call may succeed later. damaged:
- * stored data has failed its check. locked: another process has the store open. closed: it was
- * closed before. failed: anything else.
+ * The kind of a storage error:
+ *
+ * - `full`: the disk is full. Nothing was changed, and the call may succeed later.
+ * - `damaged`: stored data is corrupt.
+ * - `locked`: another process has the store open.
+ * - `closed`: the store has been closed.
+ * - `failed`: any other error.
  */
 export type StorageTrouble = 'full' | 'damaged' | 'locked' | 'closed' | 'failed'
 
-/** The error with which every promise of a store or a log rejects. */
+/** The error with which all operations of a store or log reject. */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
   readonly trouble: StorageTrouble
@@ -129,7 +147,7 @@ export class StorageError extends Error {
   }
 }
 
-/** A single entry is not as it was written. A scan can go on behind its key. */
+/** Thrown if a single entry is corrupt. A scan can be resumed after its key. */
 export class DamagedRow extends StorageError {
   readonly key: Uint8Array
 
@@ -139,24 +157,31 @@ export class DamagedRow extends StorageError {
   }
 }
 
-/** Whether a write may have failed for one row alone, such as one whose key is too long for the engine. */
+/**
+ * Whether a single row may have caused a write to fail, for example with a key too long for the
+ * engine.
+ */
 export function mayBeOneRow(storage: Pick<Storage, 'takesAnyRow'>, error: unknown): boolean {
   if (storage.takesAnyRow === true) return false
   return !(error instanceof StorageError) || error.trouble === 'failed'
 }
 
 /**
- * Deletes `!n`, which is never there. A write that was refused may still appear with the next one that succeeds, as in a
- * log whose sync has failed. Once this one has succeeded, what the store holds is certain.
+ * Deletes `!n`, which never exists. A failed write may still become visible with the next
+ * successful one, as in a log whose sync failed. Once this change has been written, the store's
+ * contents are certain.
  */
 export const NO_CHANGE: Change = { key: Uint8Array.of(0x21, 0x6e), value: null }
 
-/** The bytes of keys and values. */
+/** Returns the total size of the keys and values. */
 export function sizeOf(changes: readonly Change[]): number {
   return changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
-/** Cuts entries into batches of SCAN_BYTES at most, or of one larger entry; none is empty. */
+/**
+ * Splits entries into non-empty batches of at most `SCAN_BYTES`. A larger entry forms its own
+ * batch.
+ */
 export function* batchesOf(entries: readonly Entry[]): Generator<Entry[]> {
   let batch: Entry[] = []
   let size = 0

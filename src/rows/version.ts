@@ -1,9 +1,10 @@
 /**
- * One version of a row as a store keeps it. Of two versions of a row, the one with the greater
- * bytes is the newer, so what decides comes first: the token of the lock, if one guards the row,
- * and then the stamp. A bid comes after both, for it does not decide.
+ * The stored encoding of a row version. Of two versions of a row, the bytewise greater is the
+ * newer, so the deciding fields come first: the fencing token, if a lock guards the row, and then
+ * the timestamp. A token that was only presented (`bid`) follows both, because it does not affect
+ * the order.
  *
- * A version without a value is a tombstone, also called a mark here.
+ * A version without a value is a tombstone.
  */
 import { compareBytes } from '../base/byte-order.js'
 import { Reader, Writer } from '../base/bytes.js'
@@ -12,7 +13,7 @@ import type { HostId } from '../gossip/identity.js'
 import { LOCK_NAME_BYTES } from '../cluster/locks/lock.js'
 import { hostId as hostIdOf } from '../cluster/record/fields.js'
 
-/** A number of up to 53 bits in 7 bytes that sort as the numbers do. */
+/** Encodes a number of up to 53 bits in 7 bytes that sort numerically. */
 const ordered: Codec<number> = {
   write: (out, value) => {
     out.u8(Math.floor(value / 2 ** 48))
@@ -22,17 +23,18 @@ const ordered: Codec<number> = {
 }
 
 /**
- * When a row was written, by a `HybridClock`. The host id breaks ties, so no two writes are equal.
+ * When a row was written, according to a `HybridClock`. The host ID breaks ties, so no two writes
+ * have the same timestamp.
  */
 export interface Stamp {
   /** Milliseconds since 1970, 48 bits. */
   readonly millis: number
-  /** Tells writes of the same millisecond apart, 16 bits. */
+  /** Orders writes within the same millisecond; 16 bits. */
   readonly counter: number
   readonly hostId: HostId
 }
 
-/** Written out by hand, for `struct` is slower and scans read the stamp of every row. */
+/** Does not use `struct`, which is slower, because scans decode the timestamp of every row. */
 const stampOf: Codec<Stamp> = {
   write: (out, { millis, counter, hostId }) => {
     out.u48(millis)
@@ -43,12 +45,13 @@ const stampOf: Codec<Stamp> = {
 }
 
 /**
- * A fencing token, as a client shows it: the lock, and the number of the client's grant. The fence of
- * fence.ts is another one: it refuses requests by an outdated ring record.
+ * A fencing token as a client presents it: the lock, and the number of the client's grant. It is
+ * unrelated to the epoch fence in `fence.ts`, which rejects requests based on an outdated ring
+ * record.
  */
 export interface Fence {
   readonly lock: string
-  /** 1 to 2^53 - 1; grows from grant to grant. */
+  /** From 1 to 2^53 - 1; increases with each grant. */
   readonly token: number
 }
 
@@ -56,23 +59,27 @@ export interface Fence {
 export const Guard = struct({
   token: ordered,
   /**
-   * Whether the version was first written under this token. If not, a later holder found it and
-   * wrote it again under the own token; whatever that holder writes itself is newer.
+   * Whether the value was first written under this token. If false, a lock holder found it and
+   * rewrote it under its own token; anything that holder writes itself is newer.
    */
   own: flag,
-  /** The holder has deleted the row: any client may write it, also without a token. */
+  /**
+   * Whether the holder has released the row by deleting it, so that any client may write it without
+   * a token.
+   */
   free: flag,
   lock: text(LOCK_NAME_BYTES),
 })
 export type Guard = Infer<typeof Guard>
 
 /**
- * A token that a client has shown but not written with yet: lower ones are refused from then on.
+ * A fencing token that a client has presented but not yet written with. Lower tokens are rejected
+ * from then on.
  */
 export const FenceToken = struct({
   lock: text(LOCK_NAME_BYTES),
   token: ordered,
-  /** When the bid was made: of two bids with one token the later counts. */
+  /** When the token was presented. Of two presentations of the same token, the later wins. */
   stamp: stampOf,
 })
 export type FenceToken = Infer<typeof FenceToken>
@@ -80,30 +87,34 @@ export type FenceToken = Infer<typeof FenceToken>
 /** One version of a row. */
 export interface Version {
   readonly stamp: Stamp
-  /** null: deleted. */
+  /** null for a tombstone. */
   readonly value: Uint8Array | null
-  /** Absent where no lock has ever guarded the row. */
+  /** Absent if no lock has ever guarded the row. */
   readonly guard?: Guard
-  /** Present if a higher token was shown than that under which the version was written. */
+  /** Set if a higher token has been presented than the one under which the version was written. */
   readonly bid?: FenceToken
 }
 
-/** The first byte. The greater one wins: a guarded version is newer than any without a guard. */
+/**
+ * The first byte of a version. The guarded format is greater, so a guarded version is newer than
+ * any unguarded one.
+ */
 const FORMAT = 1
 const GUARDED = 2
 /** 6 for the milliseconds, 2 for the counter, 16 for the host id. */
 const STAMP_BYTES = 24
-/**
- * Bytes before the value of a version without guard and bid: format, stamp, and a byte of flags.
- */
+/** The bytes before the value in a version without fencing data: format, timestamp and flags. */
 export const HEAD_BYTES = 1 + STAMP_BYTES + 1
 
-/** The flags, called `kind` below. */
+/** Bits of the flags byte. */
 const DELETED = 1
 const BIDDEN = 2
 const FREE = 4
 
-/** Versions up to this size share memory: a buffer for each costs more than to write it. They are not kept for long. */
+/**
+ * Versions up to this size share a pooled buffer, because allocating one each costs more than
+ * encoding. They are short-lived.
+ */
 const SHORT = 4096
 const short = new Writer(SHORT)
 
@@ -117,7 +128,8 @@ export function versionBytes({ stamp, value, guard, bid }: Version): Uint8Array 
     flag.write(out, guard.own)
   }
   stampOf.write(out, stamp)
-  // The flag comes after the stamp: of two versions with one stamp all replicas keep the deletion.
+  // The flags follow the timestamp, so of two versions with the same timestamp all replicas keep
+  // the tombstone.
   const kind = value === null ? DELETED : 0
   out.u8(kind | (bid === undefined ? 0 : BIDDEN) | (guard?.free === true ? FREE : 0))
   if (guard !== undefined) out.text(guard.lock, LOCK_NAME_BYTES)
@@ -126,7 +138,7 @@ export function versionBytes({ stamp, value, guard, bid }: Version): Uint8Array 
   return out.take()
 }
 
-/** Reads a version, whose value is a view of these bytes; undefined where they hold none. */
+/** Decodes a version, whose value is a view into `bytes`. Returns undefined if it is malformed. */
 export function readVersion(bytes: Uint8Array): Version | undefined {
   const from = new Reader(bytes)
   const format = from.u8()
@@ -153,53 +165,57 @@ export function readVersion(bytes: Uint8Array): Version | undefined {
   }
 }
 
-/** The tombstone with the stamp of a version: it wins over that version, and over no later one. */
+/** Returns a tombstone with a version's timestamp. It supersedes that version, but no later one. */
 export function endOf(bytes: Uint8Array): Uint8Array {
   const version = readVersion(bytes)
   return version === undefined ? bytes : versionBytes({ ...version, value: null })
 }
 
-/** Whether a version is readable and has neither guard nor bid: its first bytes tell. */
+/** Whether a version is well-formed and has no fencing data. Only the header is inspected. */
 export function isPlain(bytes: Uint8Array): boolean {
   const kind = bytes[HEAD_BYTES - 1]
   return bytes[0] === FORMAT && (kind === 0 || (kind === DELETED && bytes.length === HEAD_BYTES))
 }
 
-/** The milliseconds of a version, as `momentIn` reads them. */
+/** Returns the milliseconds of a version's timestamp, without decoding the rest. */
 export function millisIn(bytes: Uint8Array): number {
   return momentIn(bytes).millis
 }
 
-/** The time of the stamp of a version, without reading the rest; 0 where there is none. */
+/**
+ * Returns the time of a version's timestamp without decoding the rest; 0 if the bytes are too
+ * short.
+ */
 export function momentIn(bytes: Uint8Array): Pick<Stamp, 'millis' | 'counter'> {
   const from = new Reader(bytes)
   if (from.u8() === GUARDED) from.skip(8)
   return { millis: from.u48(), counter: from.u16() }
 }
 
-/** Whether a version is a tombstone. */
 export function isMark(bytes: Uint8Array): boolean {
   return readVersion(bytes)?.value === null
 }
 
-/** Whether a version is a tombstone without a guard. */
 export function isPlainMark(bytes: Uint8Array): boolean {
   return bytes[0] === FORMAT && ((bytes[HEAD_BYTES - 1] ?? 0) & DELETED) !== 0
 }
 
-/** Whether a version has a guard, and not a bid alone. */
+/** Whether a lock guards the version, as opposed to a token having merely been presented. */
 export function isUnderLock(bytes: Uint8Array): boolean {
   return bytes[0] === GUARDED
 }
 
-/** Whether a version has a guard or a bid: two bytes tell, for this is asked at each write. */
+/**
+ * Whether a version has a guard or a presented token. Inspects only two bytes, because it runs on
+ * every write.
+ */
 export function hasGuard(bytes: Uint8Array): boolean {
   return bytes[0] === GUARDED || (bytes[HEAD_BYTES - 1] ?? 0) >= BIDDEN
 }
 
 /**
- * Compares two stored versions of a row: negative where the first is older, 0 where they are equal.
- * null, a missing row, is older than any version.
+ * Compares two encoded versions of a row: negative if the first is older, 0 if they are equal. A
+ * missing row (null) is older than any version.
  */
 export function compareVersions(a: Uint8Array | null, b: Uint8Array | null): number {
   if (a === b) return 0

@@ -1,18 +1,17 @@
 /**
- * A write-ahead log, for what must be remembered in the order in which it happened, such as the
- * progress of a movement. Positions count records and are never used twice. Every call rejects with
- * a StorageError. A log that has lost or changed a record between its ends is damaged: it rejects
- * when it is opened or read, and never skips a record in silence. `walContract` tests any
- * implementation.
+ * The interface of a write-ahead log, for ordered records such as streaming progress. Positions
+ * count records and are never reused. Failures are reported as `StorageError`. A log with a missing
+ * or altered record between its ends is corrupt: opening or reading it fails, and it never skips a
+ * record silently. `walContract` tests any implementation.
  */
 
-/** The number of a record, from 0 on over the whole life of the log. */
+/** A record's sequence number, counted from 0 over the log's whole lifetime. */
 export type Position = number
 
-/** Largest record, in bytes. */
+/** The largest record that every log must accept. */
 export const RECORD_BYTES = 1024 * 1024
 
-/** A record with its place in the log. */
+/** A record with its position in the log. */
 export interface Logged {
   readonly position: Position
   readonly record: Uint8Array
@@ -26,12 +25,13 @@ export interface Wal {
   /** The position that the next record will get. */
   readonly next: Position
   /**
-   * Appends all records or none, and resolves with the position of the first once they are on the
-   * disk. Calls take effect in the order in which they were made.
+   * Appends the records atomically, and resolves with the position of the first once they are
+   * durable. Appends take effect in call order.
    */
   append(records: readonly Uint8Array[]): Promise<Position>
   /**
-   * The records from `from` on, or from the oldest kept, that are on the disk when reading begins.
+   * Yields the records from `from`, or from the oldest one kept, that are durable when the read
+   * starts.
    */
   read(from: Position): AsyncIterable<Logged>
   /** Deletes the records before `before`, at most up to `next`. A crash may leave some of them. */

@@ -1,11 +1,11 @@
 /**
- * What the doctor advises is tried in the very state in which it says so: a cluster in virtual time gets into
- * that state, the step is carried out as it is written, and the finding has to go. The commands are typed, and
- * reach the node by the API of an agent.
+ * Checks that the doctor's advice works. Each test drives a simulated cluster into the state that
+ * causes a finding, runs the advised CLI commands through the agent's API, and expects the finding
+ * to clear.
  */
 import { describe, expect, test } from '@jest/globals'
 import { say } from '../../src/base/advice.js'
-// Loaded beforehand: on a busy machine that takes longer than a command waits for its answer.
+// Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
 import '../../src/agent/api/changes.js'
 import { openApi } from '../../src/agent/api/server.js'
 import { known } from '../../src/base/assert.js'
@@ -33,18 +33,21 @@ import { virtualAgent } from './virtual-agent.js'
 
 const SEED = 31
 
-/** A piece of the advice between backticks; or to start who is down, or to stop the node that it is about. */
+/**
+ * An action from the advice: start the nodes that are down, stop the affected node, or run the
+ * backticked command that matches the pattern.
+ */
 type Step = 'start' | 'stop' | RegExp
 
 interface Case {
-  /** What brought it about. */
+  /** The cause of the finding, for the test title. */
   readonly when: string
   readonly state: () => Founded
-  /** Each by itself is to end the finding; several together where the advice says so. */
+  /** Alternative remedies. Each is a sequence of steps that must clear the finding. */
   readonly ways: readonly (readonly Step[])[]
 }
 
-/** So many nodes with so many copies, of which the last ones are down. */
+/** Creates a cluster with replication factor `copies` and crashes its last `lost` nodes. */
 function down(nodes: number, lost: number, copies = 3): Founded {
   const { world, hosts } = founded(nodes, { seed: SEED })
   keyspace(world, hosts, copies)
@@ -53,7 +56,7 @@ function down(nodes: number, lost: number, copies = 3): Founded {
   return { world, hosts }
 }
 
-/** A removal waits, for too few voters are there. */
+/** A removal is blocked because the ring voters have no quorum. */
 function waiting(): Founded {
   const { world, hosts } = down(5, 3)
   intend(world, nth(hosts, 0), { kind: 'remove', hostIds: [nth(hosts, 4).hostId], loseData: false })
@@ -61,7 +64,7 @@ function waiting(): Founded {
   return { world, hosts }
 }
 
-/** A node came, and went before anybody could take it in. */
+/** A new node contacted the cluster and crashed before the ring could admit it. */
 function stranger(): Founded {
   const { world, hosts } = down(5, 3)
   const late = joiner(world, 'n9')
@@ -71,7 +74,7 @@ function stranger(): Founded {
   return { world, hosts }
 }
 
-/** It had begun to copy its ranges, and nobody else can do that for it. */
+/** A joining node crashed while streaming its ranges, so its move cannot finish. */
 function newcomerLost(): Founded {
   const { world, hosts } = founded(4, { seed: SEED, keepsData: true })
   keyspace(world, hosts)
@@ -83,7 +86,7 @@ function newcomerLost(): Founded {
   return { world, hosts }
 }
 
-/** A keyspace of one copy is on its way to three. */
+/** The replication factor of a keyspace is being raised from 1 to 3. */
 function altering(): Founded {
   const { world, hosts } = founded(4, { seed: SEED, keepsData: true })
   keyspace(world, hosts, 1)
@@ -92,7 +95,10 @@ function altering(): Founded {
   return { world, hosts }
 }
 
-/** It died as the only one that is read from, and its join goes back. */
+/**
+ * A joining node crashed while it was the only read replica of its ranges, and its join is being
+ * rolled back.
+ */
 function readAlone(): Founded {
   const { world, hosts } = founded(1, { seed: SEED, keepsData: true })
   keyspace(world, hosts, 1)
@@ -112,7 +118,7 @@ function readAlone(): Founded {
   return { world, hosts: [first, late] }
 }
 
-/** The node that leaves gives ranges to one that is dead, or waits for it. */
+/** A decommission is blocked by another node that crashed during the move. */
 function leavingBesideTheDead(): Founded {
   const { world, hosts } = founded(5, { seed: SEED, keepsData: true })
   keyspace(world, hosts)
@@ -123,7 +129,7 @@ function leavingBesideTheDead(): Founded {
   return { world, hosts }
 }
 
-/** n5 came back with its disk of an earlier day, and has forgotten what it promised since. */
+/** n5 restarted from an older snapshot of its disk and has lost its later Paxos promises. */
 function forgetful(): Founded {
   const { world, hosts } = founded(5, { seed: SEED })
   const last = nth(hosts, 4)
@@ -142,7 +148,7 @@ function forgetful(): Founded {
   return { world, hosts }
 }
 
-/** Half of the nodes have left, and nobody levels what is left. */
+/** Half of the nodes have left while automatic rebalancing is off. */
 function uneven(): Founded {
   const { world, hosts } = founded(8, { seed: SEED })
   const first = nth(hosts, 0)
@@ -167,7 +173,7 @@ function expiring(): Founded {
   return { world, hosts }
 }
 
-/** All run this release by now, and the ring is as the one before has founded it. */
+/** All agents were upgraded to this version, but the ring is still at feature level `before`. */
 function exchanged(before = FEATURES - 1): Founded {
   let features = before
   const { world, hosts } = founded(3, {
@@ -204,8 +210,9 @@ const ONE_OF_FIVE: Case = {
 }
 
 /**
- * By hand: the step is one on a host, such as to set its clock, free its disk, or start its agent with
- * other settings. A code: the step is that one's, for the same reason.
+ * The test cases of each finding. 'by hand' means that the remedy is on the host (set the clock,
+ * free disk space, change settings). A finding code means that the remedy is tested under that
+ * code.
  */
 const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingCode>> = {
   'node.down': [
@@ -238,18 +245,22 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
   ],
   'intent.waits': [{ when: 'a removal finds no majority', state: waiting, ways: [['start']] }],
   'node.outside': [
-    { when: 'a newcomer died outside', state: stranger, ways: [[/^murmur forget /]] },
+    {
+      when: 'a new node died before it was admitted',
+      state: stranger,
+      ways: [[/^murmur forget /]],
+    },
   ],
   'ring.none': [
-    { when: 'agents expect nobody', state: ringless, ways: [[/^murmur cluster bootstrap/]] },
+    { when: 'no agent has --expect', state: ringless, ways: [[/^murmur cluster bootstrap/]] },
   ],
   'movement.waits': [
     { when: 'a newcomer died while joining', state: newcomerLost, ways: [[CANCEL]] },
-    { when: 'the only one that is read from died', state: readAlone, ways: [['start'], [REMOVE]] },
+    { when: 'the only read replica died', state: readAlone, ways: [['start'], [REMOVE]] },
     { when: 'a decommission waits for a dead node', state: leavingBesideTheDead, ways: [[CANCEL]] },
   ],
   'features.unused': [
-    { when: 'all agents were exchanged', state: exchanged, ways: [[/^murmur config upgrade$/]] },
+    { when: 'all agents were upgraded', state: exchanged, ways: [[/^murmur config upgrade$/]] },
   ],
   'copy.waits': 'movement.waits',
   'copies.unproved': 'node.down',
@@ -257,7 +268,9 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
     { when: 'half of eight have left', state: uneven, ways: [[/^murmur rebalance$/]] },
   ],
   'replica.behind': 'by hand',
-  'voter.mute': [{ when: 'one has an old disk', state: forgetful, ways: [['stop', REPLACE]] }],
+  'voter.mute': [
+    { when: 'a ring voter has a stale disk', state: forgetful, ways: [['stop', REPLACE]] },
+  ],
   'certificate.ends': 'by hand',
   'certificate.refused': 'by hand',
   'tokens.refused': 'by hand',
@@ -304,11 +317,14 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
 
 function findingsOf({ world, hosts }: Founded): Finding<string>[] {
   const asked = nth(hosts, 0)
-  const ring = known(asked.node, 'the first runs').ringView()
+  const ring = known(asked.node, 'the first host is running').ringView()
   return diagnose(viewOf(world, asked), ring, 1_700_000_000_000 + world.now)
 }
 
-/** Types a command at the agent of the first host. @returns why it was refused, '' where it was not */
+/**
+ * Runs a CLI command against the agent of the first host.
+ * @returns the error output, or '' on success
+ */
 async function type(scene: Founded, command: string): Promise<string> {
   return (await typed(scene, command)).err.text
 }
@@ -318,7 +334,7 @@ async function typed({ world, hosts }: Founded, command: string): Promise<FakeWo
   const api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
   const shell = new FakeWorld()
   const [, ...words] = command.split(' ')
-  // Not by --api, which the steps would name too.
+  // Set through the environment, because the advised commands would repeat an --api flag.
   shell.env['MURMUR_API'] = api.address
   const code = await run(words, shell)
   await api.close()
@@ -350,14 +366,14 @@ async function carryOut(scene: Founded, next: string, step: Step): Promise<void>
     expect(await type(scene, said.replace(/(\S+) --by ITS-NAME/, '$1 --by $1'))).toBe('')
     return
   }
-  // On the same host it has the name of the member that it replaces.
+  // A replacement on the same host has the same name as the member that it replaces.
   const fresh: VirtualHost = world.add(replaced)
   fresh.replaces = replaced
   world.start(fresh, world.seedsOf(fresh))
   world.run(10_000)
 }
 
-test('every finding is tried here, or asks for something on a host', () => {
+test('every finding code has an advice test or is marked as needing manual action', () => {
   expect(Object.keys(TRIED).sort()).toEqual(Object.keys(FINDINGS).sort())
 })
 
@@ -367,8 +383,8 @@ const cases = Object.entries(TRIED).flatMap(([code, tried]) =>
     : tried.flatMap(({ when, state, ways }) => ways.map((way) => ({ code, when, state, way }))),
 )
 
-describe.each(cases)('$code, when $when', ({ code, state, way }) => {
-  test(`ends by ${way.map(String).join(' and ')}`, async () => {
+describe.each(cases)('advice for $code when $when', ({ code, state, way }) => {
+  test(`clears the finding with ${way.map(String).join(' and ')}`, async () => {
     const scene = state()
     const found = findingsOf(scene).find((each) => each.code === code)
     const { next } = known(found, `${code} in ${JSON.stringify(findingsOf(scene))}`)
@@ -378,7 +394,7 @@ describe.each(cases)('$code, when $when', ({ code, state, way }) => {
   })
 })
 
-/** Commands that are refused, and a step that the refusal names: it is taken then. */
+/** Commands that are rejected, each with the follow-up command that the error suggests. */
 const REFUSED: readonly (readonly [typed: string, state: () => Founded, step: Step])[] = [
   ['murmur remove n5 n6', () => down(6, 2), /^murmur remove n5 n6 --accept-data-loss$/],
   ['murmur remove n5', () => down(5, 1, 1), /^murmur remove n5 --accept-data-loss$/],
@@ -396,14 +412,17 @@ const REFUSED: readonly (readonly [typed: string, state: () => Founded, step: St
   ['murmur config set app.schema 7', () => exchanged(1), /^murmur config upgrade$/],
 ]
 
-test.each(REFUSED)('%s is refused with a step that is taken', async (typed, state, step) => {
-  const scene = state()
-  const refused = await type(scene, typed)
-  expect(refused).not.toBe('')
-  await carryOut(scene, refused, step)
-})
+test.each(REFUSED)(
+  '%s is rejected with a suggested command that succeeds',
+  async (typed, state, step) => {
+    const scene = state()
+    const refused = await type(scene, typed)
+    expect(refused).not.toBe('')
+    await carryOut(scene, refused, step)
+  },
+)
 
-test('what alter leaves undone below a feature level is said with it, and done by the steps that it names', async () => {
+test('keyspace alter at an old feature level suggests upgrade and repair commands that succeed', async () => {
   const scene = exchanged(FEATURE_LEVELS.refillOnStrategyChange - 1)
   const { world, hosts } = scene
   intend(world, nth(hosts, 0), { kind: 'create', name: 'shop', replication: simple(3) })
@@ -419,7 +438,7 @@ test('what alter leaves undone below a feature level is said with it, and done b
   )
 })
 
-test('a name that two members share is asked for by its id, and that is taken', () => {
+test('--replace with an ambiguous name is rejected, and the suggested host ID works', () => {
   const { world, hosts } = founded(4, { seed: SEED })
   const twin = joiner(world, 'n4')
   settle(world, [...hosts, twin], ({ members }) => members.length === 5)
@@ -439,7 +458,7 @@ test('a name that two members share is asked for by its id, and that is taken', 
 test.each([
   ['too few voters are', () => down(5, 3), 'ring.frozen'],
   ['a majority of the copies is not', () => down(6, 2), 'ranges.unavailable'],
-])('while %s there, a change that waits has the advice of the doctor', async (_, state, code) => {
+])("when %s available, a blocked change shows the doctor's advice", async (_, state, code) => {
   const scene = state()
   const { next, steps } = known(
     findingsOf(scene).find((each) => each.code === code),
@@ -453,7 +472,7 @@ test.each([
   steps.forEach((step, index) => expect(text).toContain(`${index + 1}. ${say(step)}`))
 })
 
-/** Named by advice and refusals too, and harmless: each is taken as it stands there. */
+/** Harmless commands that advice and errors also suggest. Each must succeed exactly as written. */
 const LOOKS = [
   'murmur doctor',
   'murmur status',
@@ -464,7 +483,10 @@ const LOOKS = [
   'murmur services',
   'murmur drain --check',
 ]
-/** These need more than a ring: tokens, keys, rows, locks, files or an older release. They have tests of their own. */
+/**
+ * These commands need more than a ring (tokens, keys, rows, locks, files or an older release) and
+ * have their own tests.
+ */
 const ELSEWHERE = [
   ...[
     'access',
@@ -480,14 +502,14 @@ const ELSEWHERE = [
   ...['contract', 'explain', 'watch'],
 ]
 
-test('commands that advice names to look further are taken', async () => {
+test('harmless commands that the advice suggests succeed as written', async () => {
   const scene = founded(3, { seed: SEED })
   for (const command of LOOKS) expect([command, await type(scene, command)]).toEqual([command, ''])
 })
 
 const RESET = 'murmur config reset app.schema'
 
-test('a setting is taken away as the advice for a full record says', async () => {
+test('config reset, as advised for a full ring record, removes a custom setting', async () => {
   const scene = founded(1, { seed: SEED })
   const { world, hosts } = scene
   intend(world, nth(hosts, 0), { kind: 'configure', name: 'app.schema', value: '7' })
@@ -496,7 +518,7 @@ test('a setting is taken away as the advice for a full record says', async () =>
   settle(world, hosts, ({ config }) => config.length === 0)
 })
 
-test('every command that the doctor, the planner or the API names is typed here', () => {
+test('every command that the doctor, the planner or the API suggests is covered by a test', () => {
   const steps = Object.values(TRIED).flatMap((tried) =>
     typeof tried === 'string' ? [] : tried.flatMap(({ ways }) => ways.flat().map(String)),
   )

@@ -1,6 +1,6 @@
 /**
- * Whole agents on loopback with real sockets and disks: they find each other, stop well, and refuse
- * what is wrong.
+ * End-to-end tests of agents on loopback with real sockets and disks: discovery, shutdown and
+ * startup errors.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
@@ -24,7 +24,7 @@ import { findingsTold } from '../../src/cluster/reports/findings-fact.js'
 import { STANDSTILL, until } from '../until.js'
 
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 let agents: Agent[] = []
 
 beforeEach(async () => {
@@ -81,7 +81,7 @@ async function readyz(agent: Agent): Promise<unknown> {
   return (await fetch(`http://${agent.api}/readyz`)).json()
 }
 
-test('three agents find each other through one seed, and answer over HTTP', async () => {
+test('three agents discover each other through one seed and serve the HTTP API', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   const c = await start('c', { given: { seeds: a.address } })
@@ -89,7 +89,7 @@ test('three agents find each other through one seed, and answer over HTTP', asyn
   const response = await fetch(`http://${c.api}/v1/status`)
   expect(await response.json()).toMatchObject({ cluster: 'murmuration', nodes: { length: 3 } })
   expect(await readyz(c)).toEqual({ ready: true, reasons: [] })
-  // Each tells where its API is, so that a command can act on the node that it names.
+  // Each agent gossips its API address, so that the CLI can reach the node that a command names.
   const told = (): string[] =>
     a.node.view(a.now()).members.map(({ facts }) => {
       const fact = facts.find(({ key }) => key === API_FACT)
@@ -98,7 +98,7 @@ test('three agents find each other through one seed, and answer over HTTP', asyn
   await until(() => [a, b, c].every(({ api }) => told().includes(api)))
 })
 
-test('an API that listens everywhere is told by the host that others know', () => {
+test('an API bound to a wildcard address is advertised with the gossip host', () => {
   const told = (api: string, address: string): string =>
     Buffer.from(apiFactBytes(api, address) ?? []).toString()
   expect(told('0.0.0.0:7980', '10.0.0.1:7946')).toBe('10.0.0.1:7980')
@@ -107,7 +107,7 @@ test('an API that listens everywhere is told by the host that others know', () =
   expect(apiFactBytes('', '10.0.0.1:7946')).toBeNull()
 })
 
-test('a disk that refuses writes is a finding until it takes them', async () => {
+test('failed disk writes raise disk.failing until a write succeeds', async () => {
   const agent = await start('a', { given: { expect: 1 } })
   const epoch = () => agent.node.status(agent.now()).epoch
   const found = () => findingsTold(agent.node.view(agent.now())).map(({ code }) => code)
@@ -119,28 +119,28 @@ test('a disk that refuses writes is a finding until it takes them', async () => 
     })
     const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
     agent.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
-    // Without the finding the doctor takes a mute voter for an earlier copy of itself.
+    // Without this finding, the doctor would blame a stale disk for the voter not voting.
     await until(() => !(agent.node as Node).ringView().votes)
     expect(found()).toContain('disk.failing')
     expect(epoch()).toBe(1)
   } finally {
     batch.mockRestore()
   }
-  // Another member is written down before the vote is tried again.
+  // Adding a member triggers a successful write before the vote is retried.
   await start('b', { given: { seeds: [agent.address] } })
   await until(() => !found().includes('disk.failing'))
   expect((agent.node as Node).ringView().votes).toBe(true)
   await until(() => epoch() !== 1 && found().length === 0)
 })
 
-test('agents meet on IPv6 too', async () => {
+test('agents discover each other over IPv6', async () => {
   const a = await start('a', { given: { bind: '[::1]:0' } })
   const b = await start('b', { given: { bind: '[::1]:0', seeds: a.address } })
   expect(a.address).toMatch(/^\[::1\]:\d+$/)
   await until(() => seesUp(b, 'a', 'b') && seesUp(a, 'a', 'b'))
 })
 
-test('who leaves is left at once, and comes back as itself in a higher generation', async () => {
+test('an agent that leaves is marked left at once, and rejoins with the same host ID and a higher generation', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   await until(() => seesUp(a, 'a', 'b') && seesUp(b, 'a', 'b'))
@@ -156,7 +156,7 @@ test('who leaves is left at once, and comes back as itself in a higher generatio
   expect(now?.generation).toBeGreaterThan(generation)
 })
 
-test('draining leaves nothing open', async () => {
+test('drain releases the ports and the data directory', async () => {
   const a = await start('a')
   const heard = events(a)
   await Promise.all([a.stop('drain'), a.stop('drain')])
@@ -168,17 +168,17 @@ test('draining leaves nothing open', async () => {
   expect(again.address).toBe(a.address)
 })
 
-test('stopping at once does not wait for a farewell under way', async () => {
+test('an immediate stop does not wait for a graceful leave in progress', async () => {
   const a = await start('a', { given: { leaveWait: 60_000 } })
   const heard = events(a)
   const leaving = a.stop('leave')
   await a.stop('now')
   await leaving
-  // Its end would be told as `self.left`.
+  // A completed leave would have emitted `self.left`.
   expect(heard).toEqual(['agent.stopping a', 'agent.stopped a'])
 })
 
-test('a clock that went back over a restart does not stop an agent', async () => {
+test('an agent restarts with a higher generation although the clock went back', async () => {
   const a = await start('a')
   const first = a.node.status(a.now()).nodes[0]?.generation ?? 0
   await a.stop('now')
@@ -186,7 +186,7 @@ test('a clock that went back over a restart does not stop an agent', async () =>
   expect(again.node.status(again.now()).nodes[0]?.generation).toBeGreaterThan(first)
 })
 
-/** For as long as the work takes, this process reads a clock that is so many milliseconds off. */
+/** Shifts `Date.now` by `off` milliseconds while `work` runs. */
 async function withClock<T>(off: number, work: () => Promise<T>): Promise<T> {
   const real = Date.now
   Date.now = () => real() + off
@@ -197,7 +197,7 @@ async function withClock<T>(off: number, work: () => Promise<T>): Promise<T> {
   }
 }
 
-test('a seed of another cluster is named on both sides, and nothing is merged', async () => {
+test('both sides report a seed from another cluster, and the clusters do not merge', async () => {
   const blue = await start('a', { given: { cluster: 'blue' } })
   const heard = events(blue)
   const green = await start('b', { given: { cluster: 'green', seeds: blue.address } })
@@ -215,7 +215,7 @@ test('a seed of another cluster is named on both sides, and nothing is merged', 
   expect(seesUp(blue, 'a') && seesUp(green, 'b')).toBe(true)
 })
 
-test('silent and unresolvable seeds keep being tried, and readiness says why', async () => {
+test('silent and unresolvable seeds are retried and listed as readiness reasons', async () => {
   const socket = createSocket('udp4').bind(0, '127.0.0.1')
   await once(socket, 'listening')
   const { port } = socket.address()
@@ -240,7 +240,7 @@ test('silent and unresolvable seeds keep being tried, and readiness says why', a
   expect(await readyz(a)).toMatchObject({ ready: true })
 })
 
-test('junk at full speed is counted; the agent and its members are unaffected', async () => {
+test('a flood of malformed packets is counted and does not affect membership', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   await until(() => seesUp(a, 'a', 'b'))
@@ -264,7 +264,7 @@ test('junk at full speed is counted; the agent and its members are unaffected', 
   await b.stop('now')
 })
 
-test('a port that is taken is named with what to do, and nothing is left behind', async () => {
+test('a port in use fails startup with advice and leaves no data directory', async () => {
   const a = await start('a')
   const gossip = await startFails({ bind: a.address })
   expect(gossip).toMatchObject({
@@ -279,20 +279,20 @@ test('a port that is taken is named with what to do, and nothing is left behind'
   expect(await readdir(base)).toEqual(['a'])
 })
 
-test('a data directory in use is refused', async () => {
+test('startup fails if the data directory is in use', async () => {
   const a = await start('a')
   const error = await startFails({ dataDir: join(base, 'a') })
   expect(error).toMatchObject({ code: 'data.locked' })
   expect(seesUp(a, 'a')).toBe(true)
 })
 
-test('a file in the way of the data directory is refused', async () => {
+test('startup fails if the data directory path is a file', async () => {
   await writeFile(join(base, 'file'), '')
   const error = await startFails({ dataDir: join(base, 'file') })
   expect(error).toMatchObject({ code: 'data.unwritable' })
 })
 
-test('a fact over the quota is refused with the reason, one within is seen by others', async () => {
+test('metadata over the quota is rejected, and metadata within it reaches other nodes', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   await until(() => seesUp(b, 'a', 'b'))
@@ -307,9 +307,9 @@ test('a fact over the quota is refused with the reason, one within is seen by ot
   })
 })
 
-test('a copy of a running node ends at once, and the node goes on', async () => {
+test("an agent started from a copy of a running node's directory exits, and the original keeps running", async () => {
   const a = await start('a')
-  // Written behind the first word, in one move.
+  // The node manifest is written atomically, shortly after the first state write.
   await until(async () => (await readdir(join(base, 'a'))).includes('witness.json'))
   await cp(join(base, 'a'), join(base, 'copy'), { recursive: true })
   const given = { dataDir: join(base, 'copy'), seeds: a.address }
@@ -317,13 +317,13 @@ test('a copy of a running node ends at once, and the node goes on', async () => 
   expect(failure).toMatchObject({ code: 'identity.in-use' })
   expect(failure.message).toContain(a.address)
   expect(seesUp(a, 'a')).toBe(true)
-  // Once the node has moved here, its old address says nothing.
+  // After the original stops, its old address no longer responds and the copy may start.
   await a.stop('drain')
   const moved = await start('a', { given })
   expect(moved.hostId).toBe(a.hostId)
 })
 
-test('so does the directory that a moved node has left, though its own address is a seed', async () => {
+test('an agent started from the old directory of a moved node exits, even if its own address is a seed', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   await until(() => seesUp(a, 'a', 'b'))
@@ -338,7 +338,7 @@ test('so does the directory that a moved node has left, though its own address i
   expect(failure.message).toContain(moved.address)
 })
 
-test('of two agents with one data directory that met nobody at their start the earlier one ends', async () => {
+test('when two isolated agents with the same identity meet, the earlier generation exits', async () => {
   const a = await start('a')
   const b = await start('b', { given: { seeds: a.address } })
   await until(() => seesUp(a, 'a', 'b'))
@@ -346,7 +346,7 @@ test('of two agents with one data directory that met nobody at their start the e
   await cp(join(base, 'b'), join(base, 'copy'), { recursive: true })
   await a.stop('now')
   const first = await start('b', { given: { seeds: a.address } })
-  // Generations are seconds: the copy begins in a later one.
+  // Generations are in seconds, so the clock offset gives the copy a later generation.
   const given = { seeds: a.address, dataDir: join(base, 'copy') }
   const copy = await withClock(10_000, () => start('b', { given }))
   await start('a', { given: { bind: a.address } })
@@ -354,7 +354,7 @@ test('of two agents with one data directory that met nobody at their start the e
   expect(copy.hostId).toBe(first.hostId)
 })
 
-test('news of a member does not have all members of the ring named anew', async () => {
+test('a membership event does not recompute the names of all ring members', async () => {
   const first = await start('n1')
   await start('n2', { given: { seeds: [first.address] } })
   await until(() => seesUp(first, 'n1', 'n2'))

@@ -1,4 +1,4 @@
-/** Channels between real agents, which have no ring. */
+/** Tests application message channels between real agents that have no ring. */
 import { expect, test } from '@jest/globals'
 import { createServer } from 'node:http'
 import {
@@ -15,7 +15,10 @@ clearAfterEach()
 const start = (name: string, options?: AgentOptions): Promise<Agent> =>
   startAgent(name, { api: 'off', probePeriod: 100 }, options)
 
-/** Agents whose programs have a channel open, and know each other. */
+/**
+ * Starts one agent per character of `names`, opens a channel on each, and waits until all see each
+ * other.
+ */
 async function openAll(names: string, options: (agent: Agent) => ChannelOptions) {
   const channels: ProgramChannel[] = []
   for (const name of names) {
@@ -29,7 +32,7 @@ async function openAll(names: string, options: (agent: Agent) => ChannelOptions)
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const textOf = (bytes?: Uint8Array): string => new TextDecoder().decode(bytes)
 
-test('a message reaches one copy or all, and each can answer', async () => {
+test('send reaches one instance, sendAll reaches all others, and each can reply', async () => {
   const [a, b] = (await openAll('abc', ({ name }) => ({
     answer: (bytes, from) => {
       const sender = started().find(({ hostId }) => hostId === from)?.name
@@ -48,7 +51,7 @@ test('a message reaches one copy or all, and each can answer', async () => {
   ])
 })
 
-test('messages arrive in the order in which they were sent, however long they are', async () => {
+test('messages arrive in order regardless of their size', async () => {
   const heard: string[] = []
   const [a] = (await openAll('ab', () => ({
     answer: (bytes) => void heard.push(`${bytes[0]}, ${bytes.length}`),
@@ -58,7 +61,7 @@ test('messages arrive in the order in which they were sent, however long they ar
   expect(heard).toEqual(sizes.map((size, i) => `${i}, ${size}`))
 })
 
-test('a program is told which copies come and go', async () => {
+test('the joined and left callbacks fire as instances come and go', async () => {
   const seen: string[] = []
   const [, b] = (await openAll('abc', ({ name }) =>
     name === 'a'
@@ -74,7 +77,7 @@ test('a program is told which copies come and go', async () => {
   const waiting = first.channel('brief')
   await until(() => waiting.others.length === brief.length)
   waiting.close()
-  // Nothing is told after it has closed the channel.
+  // No callback fires after the channel is closed.
   let told = 0
   const once = first.channel('brief', {
     joined: () => {
@@ -91,7 +94,7 @@ test('a program is told which copies come and go', async () => {
   expect(seen).toEqual(['b joined', 'c joined', 'b left', 'c left'])
 })
 
-test('what goes wrong is said, with the name of the copy', async () => {
+test('each send failure has its own error code, and a handler error names the instance', async () => {
   const [a, b] = (await openAll('ab', () => ({
     answer: () => {
       throw new Error('no room')
@@ -108,14 +111,14 @@ test('what goes wrong is said, with the name of the copy', async () => {
   await expect(send(new Uint8Array(16 * 1024 * 1024 + 1))).rejects.toMatchObject({
     code: 'channel.long',
   })
-  // Numbers of two bytes would be cut, and a view without a length would send nothing.
+  // A Uint16Array would be truncated and a DataView would send nothing, so both are rejected.
   for (const wrong of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
     await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
   await expect(a.send(a.others[0] as never, bytesOf('x'))).rejects.toThrow('`hostId`')
   await expect(a.sendAll(bytesOf('x'), { wait: NaN })).rejects.toThrow(/^wait .*NaN/)
   expect(() => agent.channel('news')).toThrow(expect.objectContaining({ code: 'channel.twice' }))
   expect(() => agent.channel('')).toThrow(expect.objectContaining({ code: 'channel.name' }))
-  // The sender is the last to know.
+  // The sender has not yet learned that the receiver closed its channel.
   b.close()
   await expect(send()).rejects.toMatchObject({ code: 'channel.absent', waiting: true })
   await other.stop('now')
@@ -127,8 +130,8 @@ test('what goes wrong is said, with the name of the copy', async () => {
   expect(() => agent.channel('late')).toThrow(expect.objectContaining({ code: 'channel.closed' }))
 })
 
-test('a copy at the address of a dead one does not get what is sent to that', async () => {
-  // It does not notice the death for long.
+test("an instance that reuses a dead instance's address does not receive its messages", async () => {
+  // Slow probing keeps the sender from noticing the crash.
   const sender = await startAgent('a', { api: 'off', probePeriod: 10_000, profile: 'wan' })
   const dead = await start('b')
   const a = sender.channel('news')
@@ -143,7 +146,7 @@ test('a copy at the address of a dead one does not get what is sent to that', as
   expect(heard).toEqual([])
 })
 
-test('closing a channel again leaves the next one of its name open', async () => {
+test('closing a channel twice does not close a newer channel with the same name', async () => {
   const [a, b] = (await openAll('ab', () => ({}))) as [ProgramChannel, ProgramChannel]
   const [, other] = started() as readonly [Agent, Agent]
   b.close()
@@ -152,7 +155,7 @@ test('closing a channel again leaves the next one of its name open', async () =>
   expect(textOf(await a.send(other.hostId, bytesOf('x')))).toBe('next')
 })
 
-test('messages to a copy that does not answer do not pile up', async () => {
+test('messages to an unresponsive instance are bounded by channel.busy', async () => {
   const [a] = (await openAll('ab', ({ name }) => ({
     answer: () => (name === 'b' ? new Promise(() => undefined) : undefined),
   }))) as [ProgramChannel]
@@ -161,12 +164,12 @@ test('messages to a copy that does not answer do not pile up', async () => {
   const [second] = await a.sendAll(half)
   expect(second?.error?.code).toBe('channel.busy')
   expect((await first)[0]?.error?.code).toBe('channel.unsure')
-  // What was given up makes room.
+  // The message that timed out has freed its share of the buffer.
   const [third] = await a.sendAll(half, { wait: 100 })
   expect(third?.error?.code).toBe('channel.unsure')
 })
 
-test('the others know where each copy answers HTTP', async () => {
+test('each instance advertises the URL of its HTTP server', async () => {
   const server = createServer((_, response) => response.end('a')).listen(0, '127.0.0.1')
   const late = createServer()
   const a = await start('a', { server })
@@ -179,7 +182,7 @@ test('the others know where each copy answers HTTP', async () => {
   expect(urlOf(fromA)).toBeUndefined()
   late.listen(0)
   await until(() => urlOf(fromA) !== undefined)
-  // It listens on all addresses: the others reach it where they reach its agent.
+  // The server listens on all addresses, so the URL uses the gossip host.
   expect(urlOf(fromA)).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
   b.url = 'https://b.example.org'
   await until(() => urlOf(fromA) === 'https://b.example.org')
@@ -189,7 +192,7 @@ test('the others know where each copy answers HTTP', async () => {
   late.close()
 })
 
-test('the sender reads the words that `answer` threw, as far as an answer has room for them', async () => {
+test("the sender gets the handler's error message, and a huge message still gives channel.failed", async () => {
   const [a] = (await openAll('ab', () => ({
     answer: ({ length }) => {
       if (length > 0) throw new Error('x'.repeat(2_000_000))

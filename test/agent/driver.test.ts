@@ -1,7 +1,4 @@
-/**
- * The driver against a machine that only notes what reaches it, with fake timers and a clock of the
- * test's own.
- */
+/** Tests the driver with fake timers and a state machine that only records its inputs. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { Driver } from '../../src/agent/driver.js'
 import { NEVER, type Effect, type Machine } from '../../src/base/machine.js'
@@ -12,9 +9,8 @@ interface Said {
 
 class Scribe implements Machine<string, Said> {
   wakeAt = NEVER
-  /** What reached it; bounded by the test. */
   readonly heard: string[] = []
-  /** What it answers next; bounded by the test. */
+  /** The effects to return for the next input. */
   answers: Effect<Said>[] = []
 
   receive(from: string, bytes: Uint8Array, via: string, now: number): readonly Effect<Said>[] {
@@ -78,7 +74,7 @@ test('effects are performed in order', () => {
   expect(done).toEqual(['send a', 'event x', 'persist 1 k', 'stream b'])
 })
 
-test('a command given while effects are performed waits for its turn', () => {
+test('a command issued from an effect runs after the remaining effects', () => {
   const { machine, done, outlets, driver } = scene()
   outlets.event = ({ word }) => {
     done.push(`event ${word}`)
@@ -104,7 +100,7 @@ test('the machine is woken at its deadline and not before', () => {
   expect(machine.heard).toEqual(['command go at 0', 'wake at 100'])
 })
 
-test('a deadline that moved later is still met, one that moved earlier too', () => {
+test('the timer follows a deadline that moves later or earlier', () => {
   const { machine, driver } = scene()
   machine.wakeAt = 100
   driver.command('a')
@@ -118,13 +114,13 @@ test('a deadline that moved later is still met, one that moved earlier too', () 
   expect(machine.heard.at(-1)).toBe('wake at 260')
 })
 
-test('no deadline, no timer', () => {
+test('no timer is set without a deadline', () => {
   const { driver } = scene()
   driver.command('go')
   expect(jest.getTimerCount()).toBe(0)
 })
 
-test('a deadline years ahead does not ring at once', () => {
+test('a deadline years ahead does not fire immediately', () => {
   const { machine, driver } = scene()
   machine.wakeAt = 1e12
   driver.command('go')
@@ -132,12 +128,11 @@ test('a deadline years ahead does not ring at once', () => {
   expect(machine.heard).toEqual(['command go at 0'])
 })
 
-test('after a stall, what waits in the sockets is read before deadlines fire', () => {
+test('after a process pause, pending datagrams are delivered before deadlines fire', () => {
   const { machine, driver } = scene()
   machine.wakeAt = 10
   driver.command('go')
-  // The process stood still: the timer rings late, and the sockets are read in the turns that
-  // follow.
+  // Simulates a pause: the timer fires late, and the sockets are read in the following ticks.
   jest.setSystemTime(5000)
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => 5000)
   jest.advanceTimersToNextTimer()
@@ -162,7 +157,7 @@ test('nothing reaches the machine after the driver stopped', () => {
   expect(machine.heard).toEqual(['command go at 0'])
 })
 
-test('an outlet that fails holds up neither the effects after it nor the next deadline', () => {
+test('an outlet that throws blocks neither later effects nor the next deadline', () => {
   const { machine, done, outlets, driver } = scene()
   outlets.event = () => {
     throw new Error('nobody listens')

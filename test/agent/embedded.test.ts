@@ -1,4 +1,4 @@
-/** What a program does with the agents inside it. */
+/** Tests the API for applications that embed an agent. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,6 @@ import { configurationOf, runAgent, type Agent, type AgentSettings } from '../..
 import { coming, until } from '../until.js'
 
 let base = ''
-/** Those started. */
 let agents: Agent[] = []
 
 beforeEach(async () => {
@@ -32,7 +31,7 @@ async function start(name: string, given: AgentSettings = {}): Promise<Agent> {
 const upAt = (agent: Agent): number =>
   agent.node.status(agent.now()).nodes.filter(({ liveness }) => liveness === 'up').length
 
-test('an agent has joined once it meets another, and the first one at once', async () => {
+test('joined resolves on meeting another agent, or immediately without seeds', async () => {
   const a = await start('a')
   await a.joined
   const alone = await start('itself', { bind: '127.0.0.1:0', seeds: [] })
@@ -42,7 +41,7 @@ test('an agent has joined once it meets another, and the first one at once', asy
   expect(upAt(b)).toBe(2)
 })
 
-test('so has one that is found by another while its name service hangs', async () => {
+test('joined resolves if another agent makes contact while seed resolution hangs', async () => {
   const hang = (): Promise<never> => new Promise(() => undefined)
   const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'a'), seeds: ['slow.test:1'] }
   const a = await runAgent(configurationOf(own), { resolver: { addresses: hang, services: hang } })
@@ -51,7 +50,7 @@ test('so has one that is found by another while its name service hangs', async (
   await coming(a.joined, 'joined')
 })
 
-test('an agent that meets nobody has not joined, and says so when it is stopped', async () => {
+test('joined rejects if the agent stops before reaching a seed', async () => {
   const gone = await start('gone')
   await gone.ready
   await gone.stop('now')
@@ -65,7 +64,7 @@ test('an agent that meets nobody has not joined, and says so when it is stopped'
   expect(await outcome).toMatch(/stopped before/)
 })
 
-test('the owners of a key are known, those that live first', async () => {
+test('ownersOf lists the owners of a key, live nodes first', async () => {
   const a = await start('a')
   const b = await start('b', { seeds: [a.address] })
   const c = await start('c', { seeds: [a.address] })
@@ -89,7 +88,7 @@ test('the owners of a key are known, those that live first', async () => {
   }
 })
 
-test('a keyspace that the ring does not have is refused, with the nearest name', async () => {
+test('ownersOf rejects an unknown keyspace and suggests the closest name', async () => {
   const agent = await start('a', { expect: 1 })
   await until(() => agent.node.status(agent.now()).epoch === 1)
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
@@ -99,7 +98,7 @@ test('a keyspace that the ring does not have is refused, with the nearest name',
   expect(() => agent.ownersOf('a', 'order')).toThrow(/"order".* orders\?/)
 })
 
-test('a program reads settings of its own cluster, and hears when they change', async () => {
+test('an application can read custom cluster settings and is notified of changes', async () => {
   const a = await start('a', { expect: 2 })
   const b = await start('b', { expect: 2, seeds: [a.address] })
   await until(() => [a, b].every((agent) => agent.node.status(agent.now()).epoch === 1))
@@ -115,7 +114,7 @@ test('a program reads settings of its own cluster, and hears when they change', 
   expect(await Promise.all(heard)).toEqual([told, told])
 })
 
-test('a program hears what it passes by mistake, and goes on where a released agent did', async () => {
+test('invalid arguments throw, or only warn if released versions accepted them', async () => {
   const plain = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
   await expect(runAgent(plain)).rejects.toThrow('runAgent(configurationOf({ ... }))')
   const agent = await start('a', { expect: 1 })
@@ -134,7 +133,7 @@ test('a program hears what it passes by mistake, and goes on where a released ag
   ])
 })
 
-test('a listener hears the events of its name alone, until it ends', async () => {
+test('a listener receives only its event type, until it unsubscribes', async () => {
   const a = await start('a')
   const heard: string[] = []
   const end = a.on('member.up', ({ event, node, details }) => {
@@ -149,7 +148,7 @@ test('a listener hears the events of its name alone, until it ends', async () =>
   expect(heard).toEqual([`member.up a ${a.address}`, `member.up b ${b.address}`])
 })
 
-test('an agent that is not told how to stop drains, and one that is told nonsense runs on', async () => {
+test('stop defaults to drain and rejects an invalid mode without stopping', async () => {
   const agent = await start('a')
   await agent.ready
   const told: string[] = []

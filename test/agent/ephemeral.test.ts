@@ -1,11 +1,11 @@
-/** What the program around an agent that keeps nothing sees. */
+/** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
 import { until } from '../until.js'
 import { clearAfterEach, startAgent } from './locks/ring.js'
 
 clearAfterEach()
 
-test('it has joined, and is ready, only once it is a member of the ring', async () => {
+test('an ephemeral agent is joined and ready only once it is a ring member', async () => {
   const given = { ephemeral: true, expect: 3 }
   const [a, b] = [await startAgent('a', given), await startAgent('b', given)]
   const epochs = Promise.all(
@@ -25,8 +25,8 @@ test('it has joined, and is ready, only once it is a member of the ring', async 
   expect((await fetch(`http://${late.api}/readyz`)).status).toBe(200)
 })
 
-test('it owns keys again after it was removed, and has gone on as another member', async () => {
-  // A ring that agents with a disk have founded grants locks at once.
+test('a removed ephemeral agent rejoins with a new host ID and owns shards again', async () => {
+  // A ring bootstrapped by agents with disks grants locks immediately.
   const founder = { expect: 2, silentFor: 0 }
   const n1 = await startAgent('n1', founder)
   await startAgent('n2', founder)

@@ -1,6 +1,6 @@
 /**
- * What operators do with a live cluster by the advice of an agent that cannot start or go on, or by habit: one wrong
- * step is named before it harms, and the step that is named leads back.
+ * Tests operator mistakes and recovery on a live cluster. A harmful step must be rejected, and the
+ * advice in the error must work.
  */
 import { expect, jest, test } from '@jest/globals'
 import {
@@ -40,7 +40,7 @@ const { base, agents, start } = ownAgents({ api: 'off' })
 
 const sizeOf = (agent: Agent): number => agent.ring().members.length
 
-/** The first host, and two that joined by its code. */
+/** Starts a with --new, then b and c with its join token. Returns a and b. */
 async function cluster(
   given: Readonly<Record<string, unknown>> = {},
 ): Promise<readonly [Agent, Agent]> {
@@ -48,7 +48,7 @@ async function cluster(
   const code = { ...given, join: await a.joinCode() }
   const b = await start('b', code)
   await start('c', code)
-  // A newcomer has the record of the ring once it joins.
+  // A joining node already has the ring record, so also wait until all nodes are normal.
   await until(() => {
     const seen = agents.map((agent) => agent.node.status(agent.now()))
     const epochs = new Set(seen.map(({ epoch }) => epoch))
@@ -58,7 +58,7 @@ async function cluster(
   return [a, b]
 }
 
-test('the first host founds no second ring when its disk was lost, or was moved away after its removal', async () => {
+test('--new does not bootstrap a second ring after the first node lost its disk or was removed', async () => {
   const [a, b] = await cluster()
   const first = { bind: a.address, new: true }
   const refused = { code: 'new.again' }
@@ -66,25 +66,25 @@ test('the first host founds no second ring when its disk was lost, or was moved 
   renameSync(join(base, 'a'), join(base, 'kept'))
   const witness = readFileSync(join(base, 'kept/witness.json'))
   rmSync(join(base, 'kept/witness.json'))
-  // Whoever has this address for a seed calls also after the node is removed.
+  // Nodes that have this address as a seed keep contacting it, even after the node is removed.
   const ofSeeds = expect.stringMatching(/`seeds` or `join`.* another port/)
   await expect(start('a', first)).rejects.toMatchObject({ ...refused, next: ofSeeds })
   await expect(start('a', { ...first, replace: 'a' })).rejects.toMatchObject({
     code: 'new.replace',
   })
   const remove = { kind: 'remove', hostIds: [a.hostId], loseData: true } as const
-  // Refused until it is seen to be down.
+  // The removal is rejected until a is marked down.
   await until(() => b.command({ kind: 'intend', wish: remove }) === undefined)
   await until(() => sizeOf(b) === 2)
   writeFileSync(join(base, 'kept/witness.json'), witness)
-  // The node is removed: only its directory is in the way of another cluster.
+  // Now that the node is removed, only its old directory blocks a new cluster.
   const next = expect.stringContaining(`move ${join(base, 'kept')} out of its parent directory`)
   await expect(start('a', first)).rejects.toMatchObject({ ...refused, next })
   await start('a', { bind: a.address, join: await b.joinCode() })
   await until(() => sizeOf(b) === 3)
 })
 
-test('the first host founds no second ring where nobody else is up, and a refused start leaves nothing', async () => {
+test('--new does not bootstrap a second ring while the cluster is down, and leaves no directory behind', async () => {
   const [a] = await cluster()
   await Promise.all(agents.map((agent) => agent.stop('now')))
   const [data, old] = [join(base, 'a'), join(base, 'a.old')]
@@ -97,7 +97,7 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   })
   expect(refused).toMatchObject({ next: expect.stringContaining('join: TOKEN') })
   expect(existsSync(data)).toBe(false)
-  // As an earlier release wrote it, which founded a ring there.
+  // An earlier release did not record the other members. With such a manifest, --new only warns.
   const witness = readFileSync(join(old, 'witness.json'), 'utf8')
   writeFileSync(join(old, 'witness.json'), witness.replace(/,"others":\[[^\]]*\]/, ''))
   const say = jest.fn<Log['say']>()
@@ -108,7 +108,7 @@ test('the first host founds no second ring where nobody else is up, and a refuse
   expect(again.hostId).toBe(a.hostId)
 })
 
-test('a host that was emptied is not to found a ring beside its cluster', async () => {
+test('a member restarted with an empty directory rejects a bootstrap request', async () => {
   const [, b] = await cluster()
   await b.stop('now')
   renameSync(join(base, 'b'), join(base, 'b.away'))
@@ -118,12 +118,12 @@ test('a host that was emptied is not to found a ring beside its cluster', async 
   expect(status).toBe(409)
 })
 
-test('nor is one whose address and cluster came with its data directory, and are others without it', async () => {
+test('an empty directory next to that of a stopped member is detected, even with default address and cluster name', async () => {
   const [, b] = await cluster({ cluster: 'orders' })
   const bare = { dataDir: join(base, 'b.fresh') }
   const beside = (given: object): ReturnType<typeof memberBeside> =>
     memberBeside(configurationOf({ ...bare, ...given }), '127.0.0.1:7946')
-  // As long as they all run, this is one more agent on their machine.
+  // While all members are running, this is just another agent on the same machine.
   expect(await beside({})).toBeUndefined()
   await b.stop('now')
   const { steps } = belongsTo(known(await beside({}), 'a member'), configurationOf(bare))
@@ -131,19 +131,19 @@ test('nor is one whose address and cluster came with its data directory, and are
   expect(await beside({ bind: '127.0.0.1:7946' })).toBeUndefined()
 })
 
-test('a member that is to replace itself goes on, and says that this does nothing', async () => {
+test('a member started with --replace for itself keeps running and warns', async () => {
   const a = await start('a', { expect: 1 })
   await until(() => a.node.status(a.now()).epoch === 1)
   await a.stop('drain')
   const say = jest.fn<Log['say']>()
   const again = await start('a', { replace: 'a' }, { log: { ...silentLog, say } })
   expect(again.hostId).toBe(a.hostId)
-  // What the only member has is nowhere else: it gets no new disk.
+  // The only member holds the only replica, so the advice must not be to move its directory away.
   const steps = [expect.objectContaining({ do: 'mend' })]
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(join(base, 'a')), steps)
 })
 
-test('an earlier copy of rows is told of after a restart too, and does not replace itself', async () => {
+test('rows.old-disk survives a restart, and the node can be replaced only from an empty directory', async () => {
   const [a, b] = await cluster({ kv: true })
   await a.stop('drain')
   await noteEarlier(join(base, 'a'), 1)
@@ -161,13 +161,13 @@ test('an earlier copy of rows is told of after a restart too, and does not repla
   await until(() => b.ring().members.some(({ id }) => id === successor.hostId))
   await until(() => sizeOf(b) === 3)
   await successor.stop('drain')
-  // The flag still stands in the settings of the host, and had its effect.
+  // A leftover replace setting that has already taken effect gives no warning.
   const say = jest.fn<Log['say']>()
   await start('a', asked, { log: { ...silentLog, say } })
   expect(say).not.toHaveBeenCalledWith('warn', expect.anything(), expect.anything())
 })
 
-/** The cluster with a ring of an earlier release. */
+/** Starts a cluster whose feature level does not yet replace stale lock voters. */
 async function earlier(): Promise<readonly [Agent, Agent]> {
   await cluster()
   const former = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
@@ -187,13 +187,13 @@ async function earlier(): Promise<readonly [Agent, Agent]> {
   return [known(a, 'a'), known(b, 'b')]
 }
 
-test('a disk from before the last locks votes on none, and a restart does not hide that', async () => {
+test('a lock voter with a stale disk stops voting, also after a restart', async () => {
   const [a, b] = await earlier()
   const found = () => findingsTold(a.node.view(a.now())).map(({ code }) => code)
   await b.stop('drain')
   cpSync(join(base, 'b'), join(base, 'backup'), { recursive: true })
   const again = await start('b')
-  // Without the third one, a needs the vote of b.
+  // With c stopped, a needs the vote of b.
   await agents[2]?.stop('now')
   for (const name of ['x', 'y', 'z']) await (await a.lock(name)).release()
   await again.stop('now')
@@ -210,7 +210,10 @@ test('a disk from before the last locks votes on none, and a restart does not hi
   await until(() => found().includes('locks.old-disk'))
 })
 
-/** Stops an agent, and lets its disk lose two writes: the sum that is left fits what is left. */
+/**
+ * Stops an agent and zeroes two writes in its state log, so that the remaining data still matches
+ * its checksum.
+ */
 async function loseWrites(agent: Agent): Promise<void> {
   await agent.stop('now')
   const { database } = await openDataDirectory(join(base, agent.name), USUAL_CLUSTER)
@@ -219,7 +222,7 @@ async function loseWrites(agent: Agent): Promise<void> {
   zero(join(base, agent.name, 'state'), () => 0)
 }
 
-test('a voter whose state has lost writes to zeros starts, says so, and votes no more', async () => {
+test('a voter whose state log lost writes starts, reports state.lost, and stops voting', async () => {
   const [a, b] = await cluster()
   await until(() => (b.node as Node).lockStanding?.votes === true)
   await loseWrites(b)
@@ -236,7 +239,7 @@ test('a voter whose state has lost writes to zeros starts, says so, and votes no
   expect(later).toMatchObject({ hasLost: false, restoredRing: { muted: true } })
 })
 
-test('the only member of a ring goes on voting after such a loss, also if a start ended early', async () => {
+test('the only member keeps voting after losing writes, even if a start was interrupted', async () => {
   const a = await start('a', { expect: 1 })
   await until(() => a.node.status(a.now()).epoch === 1)
   await loseWrites(a)
@@ -248,7 +251,7 @@ test('the only member of a ring goes on voting after such a loss, also if a star
   expect(opened).toMatchObject({ hasLost: true, restoredRing: { muted: false } })
 })
 
-test('where all disks are old copies, the newest node votes again once it goes on alone', async () => {
+test('a voter with a stale disk votes again after an offline replacement of its ring record', async () => {
   const a = await start('a', { new: true })
   await until(() => a.node.status(a.now()).epoch === 1)
   await a.stop('now')
@@ -265,7 +268,7 @@ test('where all disks are old copies, the newest node votes again once it goes o
   expect(again.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
 })
 
-test('of two directories of one node the one that starts ends, also where that node lived last', async () => {
+test('a node started from its old directory and address exits while the moved node is running', async () => {
   const [a, b] = await cluster()
   await b.stop('drain')
   cpSync(join(base, 'b'), join(base, 'moved'), { recursive: true })
@@ -275,7 +278,7 @@ test('of two directories of one node the one that starts ends, also where that n
   await expect(old).rejects.toMatchObject({ code: 'identity.in-use' })
   await expect(old).rejects.toThrow(moved.address)
   expect(moved.node.view(moved.now()).started).toBe(true)
-  // Whoever comes back where it was is held up by nobody.
+  // A restart at the node's latest address is not blocked.
   await moved.stop('now')
   await start('b', { bind: moved.address, dataDir: join(base, 'moved') })
 })
@@ -283,7 +286,7 @@ test('of two directories of one node the one that starts ends, also where that n
 test.each([
   ['has a keyring that its cluster lacks', false],
   ['lacks the keyring of its cluster', true],
-])('a newcomer that %s changes itself, and no member', async (_, isSealed) => {
+])('a new node that %s is advised to change its own settings', async (_, isSealed) => {
   const keyring = join(base, 'keys')
   writeFileSync(keyring, `1 ${'1'.repeat(64)}`, { mode: 0o600 })
   const sealed = (given: boolean) => (given ? { keyring } : {})
@@ -298,7 +301,7 @@ test.each([
   await until(() => sizeOf(a) === 2)
 })
 
-test('a witness that the disk has refused is written once it can be', async () => {
+test('a failed write of the node manifest is retried', async () => {
   const obstacle = join(base, 'a', 'witness.json.new')
   mkdirSync(obstacle, { recursive: true })
   const say = jest.fn<Log['say']>()

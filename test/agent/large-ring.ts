@@ -1,6 +1,6 @@
 /**
- * What an agent of a ring of 300 nodes in three datacenters would say, for the page that it serves: the
- * record is one that the planner makes, and the answers come from the routes themselves.
+ * Fake API sources for a large ring in three datacenters, used to test the dashboard. The ring
+ * record comes from the real planner.
  */
 import { noServices } from './services/no-services.js'
 import { Journal } from '../../src/agent/events/journal.js'
@@ -22,7 +22,7 @@ const TOKENS = 8
 const HOUR = 3_600_000
 const GIB = 2 ** 30
 
-/** @param down names of nodes that went half an hour ago */
+/** @param down the names of nodes that went down half an hour ago */
 export function largeRing(count: number, down: readonly string[]): ApiSources {
   const names = Array.from({ length: count }, (_, i) => {
     const [dc, rack] = [1 + (i % 3), 1 + (Math.floor(i / 3) % 3)]
@@ -57,7 +57,7 @@ export function largeRing(count: number, down: readonly string[]): ApiSources {
   return sourcesOf(view, ringOf(current, view), journal)
 }
 
-/** All hold the same record, and nothing is under way. */
+/** Creates a ring view in which all nodes have the same record and no change is in progress. */
 function ringOf(current: EncodedRecord, { members }: GossipView): RingView {
   const { digest, record } = current
   const clusterId = 'c1'

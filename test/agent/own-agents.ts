@@ -1,4 +1,7 @@
-/** Fast agents for the tests of one file. Each test has a folder of its own, and its agents are stopped after it. */
+/**
+ * A fixture that starts agents with short gossip intervals. Each test gets an empty directory, and
+ * its agents are stopped afterwards.
+ */
 import { afterAll, afterEach, beforeEach } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,10 +12,10 @@ import type { Agent } from '../../src/agent/running.js'
 
 type Settings = Readonly<Record<string, unknown>>
 
-/** @param usual settings of all these agents */
+/** @param usual settings applied to every agent */
 export function ownAgents(usual: Settings) {
   const base = join(mkdtempSync(join(tmpdir(), 'murmur-agents-')), 'test')
-  /** Those started and perhaps not stopped. */
+  /** The agents to stop after each test. */
   const agents: Agent[] = []
   beforeEach(() => mkdirSync(base))
   afterEach(async () => {
@@ -21,7 +24,7 @@ export function ownAgents(usual: Settings) {
   })
   afterAll(() => rmSync(dirname(base), { recursive: true }))
 
-  /** Its data directory is the folder of its name in `base`. */
+  /** Starts an agent whose data directory is `base`/`name`. */
   async function start(name: string, given: Settings = {}, parts?: AgentOptions): Promise<Agent> {
     const own = { name, bind: '127.0.0.1:0', dataDir: join(base, name) }
     const pace = { probePeriod: 100, gossipPeriod: 50 }

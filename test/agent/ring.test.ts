@@ -1,6 +1,6 @@
 /**
- * The ring over real sockets and disks: three agents found it, a fourth joins by itself, one gives
- * its ranges up and ends, and all of it is asked for over HTTP.
+ * End-to-end tests of the ring over real sockets and disks, driven through the HTTP API: bootstrap,
+ * join, decommission, settings and watches.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
@@ -12,7 +12,7 @@ import type { Agent } from '../../src/agent/running.js'
 import { until } from '../until.js'
 
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 let agents: Agent[] = []
 
 beforeEach(async () => {
@@ -54,7 +54,7 @@ async function change(agent: Agent, body: unknown): Promise<{ status: number; bo
   return { status: response.status, body: await response.json() }
 }
 
-test('three agents found a ring, a fourth joins it, and one is decommissioned', async () => {
+test('three agents bootstrap a ring, a fourth joins, and one is decommissioned', async () => {
   const first = await start('n1', 3)
   await start('n2', 3)
   await start('n3', 3)
@@ -100,7 +100,7 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
   const doctor = await fetch(`http://${first.api}/v1/doctor`)
   expect(await doctor.json()).toMatchObject({ well: true, findings: [] })
 
-  // Its directory may go, and says so. Started with it once more, the node is there for nobody.
+  // A marker file shows that the directory can be deleted. Restarted from it, the node is banned.
   expect(await readFile(join(base, 'n3', 'left'), 'utf8')).toMatch(
     /^This node left the ring at epoch/,
   )
@@ -109,7 +109,8 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
   expect(ready.status).toBe(503)
   expect(await ready.json()).toMatchObject({ reasons: [{ code: 'node.banned' }] })
 
-  // So Kubernetes does it before it ends the pod, by SIGTERM. Nothing is left to complain of.
+  // Kubernetes restarts the node like this before it terminates the pod. The finding must clear
+  // after SIGTERM.
   const found = async (): Promise<string> => (await fetch(`http://${first.api}/v1/doctor`)).text()
   await until(async () => (await found()).includes('node.banned'))
   await again.stop('drain')
@@ -117,7 +118,7 @@ test('three agents found a ring, a fourth joins it, and one is decommissioned', 
   expect(await found()).not.toContain('node.banned')
 })
 
-/** What a stream of server-sent events brings until the predicate holds. */
+/** Reads a server-sent event stream until `enough` returns true. */
 async function heard(
   agent: Agent,
   path: string,
@@ -136,7 +137,7 @@ async function heard(
   return text
 }
 
-test('settings change for all at one epoch, and a watch tells every record in order', async () => {
+test('changes are validated and applied, and /v1/watch streams every record in order', async () => {
   const first = await start('n1', 1)
   await until(() => members(first) === 'n1 normal')
   const told = heard(first, '/v1/watch?from=1', (text) => text.includes('id: 4\n'))
@@ -187,7 +188,7 @@ test('settings change for all at one epoch, and a watch tells every record in or
   })
 })
 
-test('an agent that runs alone is made to meet others, and joins their ring', async () => {
+test('POST /v1/join makes a standalone agent join a ring', async () => {
   const first = await start('n1', 1)
   await until(() => members(first) === 'n1 normal')
   agents = []
@@ -203,7 +204,7 @@ test('an agent that runs alone is made to meet others, and joins their ring', as
   await until(() => agents.every((agent) => members(agent) === 'n1 normal, n2 normal'))
 })
 
-test('a watch goes on over a restart, and is told the oldest epoch where earlier ones are gone', async () => {
+test('/v1/watch serves history after a restart, and gives 410 for trimmed epochs', async () => {
   const first = await start('n1', 1)
   await until(() => members(first) === 'n1 normal')
   await change(first, { kind: 'configure', name: 'autoReplaceAfter', value: 1800 })
@@ -229,7 +230,7 @@ test('a watch goes on over a restart, and is told the oldest epoch where earlier
   ])
 })
 
-test('an agent that comes back acts on the record that it stored', async () => {
+test('a restarted agent uses its stored ring record', async () => {
   const first = await start('n1', 1)
   await until(() => members(first) === 'n1 normal')
   const { clusterId, digest } = first.node.status(first.now())
@@ -239,7 +240,7 @@ test('an agent that comes back acts on the record that it stored', async () => {
   expect(again.node.status(again.now())).toMatchObject({ clusterId, digest, epoch: 1 })
 })
 
-test('nobody founds a second ring beside one that lacks a majority', async () => {
+test('bootstrap is rejected next to an existing ring that has no quorum', async () => {
   const [n1, n2] = [await start('n1', 2), await start('n2', 2)]
   await until(() => members(n1) === 'n1 normal, n2 normal')
   await n2.stop('drain')
@@ -258,7 +259,7 @@ test('nobody founds a second ring beside one that lacks a majority', async () =>
   agents = [n1, late]
 })
 
-test('who asks any agent learns why a node does not join', async () => {
+test('the doctor on any agent explains why a node cannot join', async () => {
   const n1 = await start('n1', 1)
   await until(() => members(n1) === 'n1 normal')
   await start('n2', 0, { replace: 'n7' })
@@ -276,7 +277,7 @@ test('who asks any agent learns why a node does not join', async () => {
   })
 })
 
-test('a change is refused where there is no ring, and where it cannot be read', async () => {
+test('a change is rejected without a ring or if it is malformed', async () => {
   const alone = await start('n1', 0)
   expect(await change(alone, { kind: 'drop', keyspace: 'shop' })).toMatchObject({
     status: 409,

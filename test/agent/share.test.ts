@@ -1,4 +1,4 @@
-/** Groups over real agents: without rows beside them, over the agents' own port. */
+/** Tests shard groups over real agents without a data store. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,9 +16,11 @@ import { until } from '../until.js'
 const PARTS = 256
 
 let base = ''
-/** Those started. */
 let agents: Agent[] = []
-/** Who has each part between `start` and `stop`, and those parts that had two owners. */
+/**
+ * The owner of each shard between `start` and `stop`. The next list records shards that had two
+ * owners.
+ */
 let owners: Map<number, string>
 let clashes: string[]
 
@@ -62,7 +64,7 @@ function isWhole(shares: readonly Share[]): boolean {
   return own.length === PARTS && shares.every((share) => share.own.length > 0)
 }
 
-test('whoever asks hears what is wrong with the functions of its own program', async () => {
+test("a failing answer or start callback is named in the requester's error", async () => {
   const agent = await start('a', { expect: 1 })
   const silent = await agent.share('silent', { parts: 1, answer: () => undefined as never })
   const ask = silent.ask('lobby', new Uint8Array())
@@ -83,7 +85,7 @@ test('whoever asks hears what is wrong with the functions of its own program', a
   await expect(agent.share('late', { parts: 1 })).rejects.toMatchObject({ code: 'share.closed' })
 })
 
-test('the metrics of a program say what it leads and owns, also without an API', async () => {
+test('metrics report held locks and owned shards, also without an API', async () => {
   const agent = await start('a', { expect: 1 })
   const share = await agent.share('rooms', { parts: 4 })
   await until(() => share.own.length === 4)
@@ -121,7 +123,7 @@ test('the metrics of a program say what it leads and owns, also without an API',
   )
 })
 
-test('a fourth agent takes over its parts, and a drained one hands over all', async () => {
+test('a new agent takes over its shards, and a drained agent hands over all of its own', async () => {
   const shares: Share[] = []
   for (const name of ['a', 'b', 'c']) shares.push(await takePart(await start(name)))
   await until(() => isWhole(shares))

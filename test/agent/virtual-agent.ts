@@ -1,4 +1,6 @@
-/** The API of an agent whose node lives in the virtual network: what people type reaches it would an agent. */
+/**
+ * API sources backed by a node of the simulated cluster, so that CLI commands can run against it.
+ */
 import { Journal } from '../../src/agent/events/journal.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { known } from '../../src/base/assert.js'
@@ -17,7 +19,7 @@ export function virtualAgent(world: World, host: VirtualHost): ApiSources {
     view,
     record: () => node().namedRecord,
     ring,
-    // Its world has no rows to compare.
+    // The simulated cluster has no rows to repair.
     hasten: () => Promise.resolve({ told: [host.hostId], silent: [] }),
     meet: (seeds) => world.tell(host, { kind: 'seeds', addresses: seeds }),
     evidence: (hostId) => node().evidence(hostId),

@@ -1,6 +1,6 @@
 /**
- * HOST:PORT, as text and on the wire: the examples of RFC 5952 for the one spelling of IPv6, round
- * trips by property against Node's own parser, and every shape that is no address.
+ * Tests parsing and binary encoding of HOST:PORT addresses: the canonical IPv6 form of RFC 5952,
+ * round trips checked against Node's parser, and invalid input.
  */
 import { isIP } from 'node:net'
 import { describe, expect, test } from '@jest/globals'
@@ -14,7 +14,7 @@ const v6 = fc
   .array(fc.oneof(fc.constant(0), fc.nat(65535)), { minLength: 8, maxLength: 8 })
   .map((groups) => groups.map((group) => group.toString(16)).join(':'))
 
-/** Through the wire and back. */
+/** Encodes and decodes an address. */
 function passed(address: string): string {
   const out = new Writer(32)
   writeAddress(out, address)
@@ -24,7 +24,7 @@ function passed(address: string): string {
   return back
 }
 
-describe('text', () => {
+describe('address parsing', () => {
   test.each([
     ['127.0.0.1:7946', '127.0.0.1', 7946],
     ['[::1]:7946', '::1', 7946],
@@ -49,11 +49,11 @@ describe('text', () => {
     ['[host]:1'],
     ['[::1]:1 '],
     ['a:b:1'],
-  ])('%j is neither', (text) => {
+  ])('%j is rejected', (text) => {
     expect(splitAddress(text)).toBeUndefined()
   })
 
-  test('joining undoes splitting, with brackets around IPv6', () => {
+  test('joining and splitting round-trip, with brackets around IPv6 hosts', () => {
     expect(joinAddress('::1', 7946)).toBe('[::1]:7946')
     fc.assert(
       fc.property(fc.oneof(v4, fc.ipV6(), fc.domain()), port, (host, number) => {
@@ -62,13 +62,13 @@ describe('text', () => {
     )
   })
 
-  test('never throws', () => {
+  test('splitting never throws on arbitrary strings', () => {
     fc.assert(fc.property(fc.string(), (text) => void splitAddress(text)))
   })
 })
 
-describe('on the wire', () => {
-  test('IPv4 takes seven bytes and comes back as it was', () => {
+describe('address encoding', () => {
+  test('an IPv4 address takes seven bytes and round-trips', () => {
     const out = new Writer(32)
     writeAddress(out, '10.1.2.3:258')
     expect([...out.take()]).toEqual([4, 10, 1, 2, 3, 1, 2])
@@ -79,7 +79,7 @@ describe('on the wire', () => {
     )
   })
 
-  test('IPv6 comes back in the one spelling of RFC 5952, which stays', () => {
+  test('an IPv6 address decodes to the canonical form of RFC 5952', () => {
     fc.assert(
       fc.property(v6, port, (host, number) => {
         const back = passed(joinAddress(host, number))
@@ -115,11 +115,11 @@ describe('on the wire', () => {
     ['a long group', '[12345::]:1'],
     ['a stray colon', '[:1::2]:1'],
     ['nothing', ''],
-  ])('%s is written as no address', (_, address) => {
+  ])('%s is encoded as the empty address', (_, address) => {
     expect(passed(address)).toBe('')
   })
 
-  test('junk fails the reader or gives an address that passes again', () => {
+  test('random bytes either fail to decode or give an address that round-trips', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(4, 6, 7), (junk, family) => {
         const from = new Reader(Uint8Array.from([family, ...junk]))

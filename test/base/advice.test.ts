@@ -1,17 +1,20 @@
-/** The sentence of a step: the whole command, quoted, with the case in which it is due and what it costs. */
+/**
+ * Tests how advice steps are formatted: the complete, quoted command, its precondition and its
+ * risk.
+ */
 import { expect, test } from '@jest/globals'
 import { commandOf, say, sayAll, type AdvisedStep } from '../../src/base/advice.js'
 
 const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: 'gone' }
 
-test('a command is whole, and quoted so that a shell takes it', () => {
+test('an advised command is complete and shell-quoted', () => {
   expect(say(REPLACED)).toContain(
     "`murmur agent --replace 'n'\\''3' --join TOKEN --data-dir EMPTY-DIR --rack 'r 7'`",
   )
   expect(commandOf(REPLACED)).toContain("n'3")
 })
 
-test('a new agent gets seeds where there is no code, and the flags of the others', () => {
+test('a replacement command uses --seeds instead of a join token if seeds are given, and keeps extra flags', () => {
   const step = { ...REPLACED, seeds: ['a:1', 'b:2'], more: ['--kv'] } as const
   expect(commandOf(step)?.join(' ')).toBe(
     "murmur agent --replace n'3 --seeds a:1,b:2 --data-dir EMPTY-DIR --rack r 7 --kv",
@@ -19,7 +22,7 @@ test('a new agent gets seeds where there is no code, and the flags of the others
   expect(say(step)).not.toContain('TOKEN')
 })
 
-test('the case in which a step is due comes first, and what it costs last', () => {
+test('a step starts with its precondition and ends with its risk', () => {
   const removed: AdvisedStep = { do: 'run', argv: ['murmur', 'remove', 'n3'], loses: ['n3'] }
   expect(say(REPLACED)).toMatch(/^If the node is permanently lost, /)
   expect(say(removed)).toMatch(/^As a last resort, run `murmur remove n3`\. .* n3 .*\.$/)
@@ -27,7 +30,7 @@ test('the case in which a step is due comes first, and what it costs last', () =
   expect(all).toMatch(/^Start n9 and n10 again .*\. As a last resort, /)
 })
 
-test('a command of one host names that host', () => {
+test('a command that must run on a specific host names that host', () => {
   const step: AdvisedStep = { do: 'run', argv: ['murmur', 'key', 'check', 'FILE'], on: 'n2' }
   expect(say(step)).toBe('Run `murmur key check FILE` on the host of n2.')
 })

@@ -1,7 +1,6 @@
 /**
- * The writer never passes its bound and the reader is total: round trips by property, every limit
- * from both sides, and random bytes read by random operations, which may fail but never throw nor
- * go on after a failure.
+ * Tests the binary `Writer` and `Reader`: round trips, both sides of every limit, and random input,
+ * on which the reader may fail but must never throw.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -62,7 +61,7 @@ function written(...fields: Field[]): Uint8Array {
   return out.take()
 }
 
-test('what is written is read again, in order and to the last byte', () => {
+test('any sequence of fields round-trips and consumes all bytes', () => {
   fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
       const from = new Reader(written(...fields))
@@ -72,7 +71,7 @@ test('what is written is read again, in order and to the last byte', () => {
   )
 })
 
-test('a byte and 48 bits in one step are the same as in two', () => {
+test('writing a byte and a 48-bit integer in one call equals two separate writes', () => {
   fc.assert(
     fc.property(fc.nat(255), fc.integer({ min: 0, max: U48 }), fc.nat(9), (first, value, limit) => {
       const [one, two] = [new Writer(9).reset(limit), new Writer(9).reset(limit)]
@@ -85,7 +84,7 @@ test('a byte and 48 bits in one step are the same as in two', () => {
   )
 })
 
-test('numbers stand with their highest byte first, varints with their lowest seven bits', () => {
+test('fixed-width integers are big-endian, and varints start with their lowest seven bits', () => {
   expect([...written({ kind: 'u16', value: 0x0102 })]).toEqual([1, 2])
   expect([...written({ kind: 'u32', value: 0xfffefdfc })]).toEqual([255, 254, 253, 252])
   expect([...written({ kind: 'u48', value: 0x010203040506 })]).toEqual([1, 2, 3, 4, 5, 6])
@@ -108,11 +107,14 @@ describe('a varint', () => {
     expect(new Reader(found).varint()).toBe(value)
   })
 
-  test.each([[VARINT_LIMIT + 1], [128.5], [NaN], [Infinity], [-1]])('of %d is a bug', (value) => {
-    expect(() => written({ kind: 'varint', value })).toThrow('varint')
-  })
+  test.each([[VARINT_LIMIT + 1], [128.5], [NaN], [Infinity], [-1]])(
+    'of %d throws when written',
+    (value) => {
+      expect(() => written({ kind: 'varint', value })).toThrow('varint')
+    },
+  )
 
-  test('beyond what a double holds exactly fails the reader', () => {
+  test('that is truncated or exceeds the safe integer range fails the reader', () => {
     const past = [128, 128, 128, 128, 128, 128, 128, 16]
     const endless = [255, 255, 255, 255, 255, 255, 255, 255, 1]
     for (const junk of [past, endless, [128], []]) {
@@ -122,8 +124,8 @@ describe('a varint', () => {
   })
 })
 
-describe('a writer at its bound', () => {
-  test('writes nothing more once something did not fit, and never past the bound', () => {
+describe('a writer with a size limit', () => {
+  test('never exceeds the limit, and stays full after an overflow', () => {
     fc.assert(
       fc.property(fc.array(field, { maxLength: 30 }), fc.nat(120), (fields, limit) => {
         const out = new Writer(200).reset(limit)
@@ -136,7 +138,7 @@ describe('a writer at its bound', () => {
     )
   })
 
-  test('takes back what did not fit and goes on where it was', () => {
+  test('can rewind after an overflow and continue writing', () => {
     const out = new Writer(4)
     out.u16(7)
     const mark = out.length
@@ -147,7 +149,7 @@ describe('a writer at its bound', () => {
     expect([...out.take()]).toEqual([0, 7, 0, 8])
   })
 
-  test('forgets everything for the next message', () => {
+  test('clears its content and overflow flag on reset', () => {
     const out = new Writer(4)
     out.u8(1)
     out.reset(1)
@@ -160,7 +162,7 @@ describe('a writer at its bound', () => {
     expect(() => out.reset(5)).toThrow('limit within')
   })
 
-  test('never writes again what was taken, however many messages follow', () => {
+  test('never overwrites a buffer that it has already returned', () => {
     const message = fc.array(field, { maxLength: 4 })
     fc.assert(
       fc.property(
@@ -180,7 +182,7 @@ describe('a writer at its bound', () => {
     )
   })
 
-  test('patches only what was written', () => {
+  test('rejects a patch beyond the written bytes', () => {
     const out = new Writer(5)
     out.u32(0)
     out.patch24(1, 0x010203)
@@ -190,7 +192,7 @@ describe('a writer at its bound', () => {
 })
 
 describe('a reader', () => {
-  test('never throws, whatever it is given, and gives nothing after a failure', () => {
+  test('never throws on arbitrary input, and returns empty values after a failure', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.array(field), (junk, fields) => {
         const from = new Reader(junk)
@@ -204,7 +206,7 @@ describe('a reader', () => {
     )
   })
 
-  test('refuses blobs and texts over their bound, and text that is not UTF-8', () => {
+  test('rejects blobs and strings over their limit, and invalid UTF-8', () => {
     const four = Uint8Array.from([4, 97, 98, 99, 100])
     for (const [most, failed] of [
       [3, true],
@@ -219,7 +221,7 @@ describe('a reader', () => {
   })
 })
 
-test('what was read shares no memory with what arrived, be it a Buffer or not', () => {
+test('bytes returned by a reader do not alias its input, whether Buffer or Uint8Array', () => {
   for (const arrived of [Uint8Array.from([7, 8]), Buffer.from([7, 8])]) {
     const read = new Reader(arrived).raw(2)
     arrived[0] = 0
@@ -227,8 +229,8 @@ test('what was read shares no memory with what arrived, be it a Buffer or not', 
   }
 })
 
-describe('a confined part', () => {
-  test('ends where it was said to, and what was not read of it is skipped', () => {
+describe('a length-limited section of a reader', () => {
+  test('ends at the given length, and its unread bytes are skipped', () => {
     const from = new Reader(Uint8Array.from([1, 2, 3, 4, 5]))
     const outer = from.confine(3)
     expect([from.u8(), from.left]).toEqual([1, 2])
@@ -236,7 +238,7 @@ describe('a confined part', () => {
     expect([from.u8(), from.left, from.failed]).toEqual([4, 1, false])
   })
 
-  test('can hold parts of its own', () => {
+  test('can contain nested sections', () => {
     const from = new Reader(Uint8Array.from([1, 2, 3, 4]))
     const outer = from.confine(3)
     from.resume(from.confine(1))
@@ -245,7 +247,7 @@ describe('a confined part', () => {
     expect([from.u8(), from.left]).toEqual([4, 0])
   })
 
-  test('longer than what is left fails, and a failure inside is one outside', () => {
+  test('fails if it exceeds the remaining input, and propagates a failure to the outer reader', () => {
     const short = new Reader(Uint8Array.from([1]))
     short.resume(short.confine(2))
     expect([short.failed, short.left]).toEqual([true, 0])

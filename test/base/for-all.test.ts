@@ -1,8 +1,10 @@
-/** What waits for one of many does not wait for ever because another one has failed. */
+/**
+ * Tests that an exception from one callback does not prevent the remaining callbacks from running.
+ */
 import { expect, test } from '@jest/globals'
 import { forAll } from '../../src/base/for-all.js'
 
-test('all are done, also after one has thrown, and the first error is told', () => {
+test('every item is processed even if a callback throws, and the first error is rethrown', () => {
   const done: number[] = []
   const act = (n: number): void => {
     done.push(n)

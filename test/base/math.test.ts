@@ -1,6 +1,6 @@
 /**
- * The arithmetic that traces depend on: bit-exact outputs, so that any change of it shows;
- * published constants; and Math.* of this engine within the error that the comments state.
+ * Tests the deterministic ln, log10 and exp that recorded traces depend on: bit-exact outputs,
+ * published constants, and agreement with Math.* within the documented error.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -10,7 +10,7 @@ import { sample } from '../soak.js'
 const LN_ERROR = 4e-15
 const EXP_ERROR = 1e-13
 
-describe('bit for bit', () => {
+describe('bit-exact results', () => {
   test.each([
     [0.5, -0.6931471805599453],
     [1, 0],
@@ -64,11 +64,11 @@ test.each([
   expect(Math.abs(found - truth)).toBeLessThanOrEqual(truth * LN_ERROR)
 })
 
-describe('within the stated error of this engine', () => {
+describe('agreement with Math.* within the documented error', () => {
   const positive = fc.double({ min: 1e-300, max: 1e300, noNaN: true })
   const nearOne = fc.double({ min: 0.5, max: 2, noNaN: true })
 
-  test('ln, near 1 too where the result vanishes', () => {
+  test('ln, including near 1 where the result approaches zero', () => {
     const close = (x: number): void => {
       expect(Math.abs(ln(x) - Math.log(x))).toBeLessThanOrEqual(LN_ERROR * Math.abs(Math.log(x)))
     }
@@ -104,7 +104,7 @@ test('ln and exp undo each other', () => {
   )
 })
 
-test('both rise where x rises by more than their error', () => {
+test('ln and exp are increasing over steps larger than their error', () => {
   fc.assert(
     fc.property(fc.double({ min: -690, max: 690, noNaN: true }), (x) => {
       expect(exp(x + 1e-9)).toBeGreaterThan(exp(x))
@@ -113,10 +113,10 @@ test('both rise where x rises by more than their error', () => {
   )
 })
 
-test.each([[0], [-1], [NaN], [Infinity]])('ln(%d) is a bug', (x) => {
+test.each([[0], [-1], [NaN], [Infinity]])('ln(%d) throws', (x) => {
   expect(() => ln(x)).toThrow('ln(')
 })
 
-test.each([[700.1], [-700.1], [NaN]])('exp(%d) is a bug', (x) => {
+test.each([[700.1], [-700.1], [NaN]])('exp(%d) throws', (x) => {
   expect(() => exp(x)).toThrow('exp(')
 })

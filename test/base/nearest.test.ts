@@ -1,6 +1,6 @@
 /**
- * The name that was meant: given slips of the hand, the intended name is found, and nothing is
- * guessed wildly.
+ * Tests "did you mean" suggestions: typos find the intended name, and unrelated input finds
+ * nothing.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -24,7 +24,7 @@ describe('the nearest name', () => {
     expect(nearest(given, names)).toBe(expected)
   })
 
-  test('is nothing among no names', () => {
+  test('is undefined if there are no candidates', () => {
     expect(nearest('edges', [])).toBeUndefined()
   })
 
@@ -44,7 +44,7 @@ test('a name with one letter dropped, doubled or changed is still found', () => 
   )
 })
 
-test('what is found differs in at most a third of the letters given, or one', () => {
+test('a suggestion differs in length by at most a third of the input, or by one letter', () => {
   fc.assert(
     fc.property(fc.string(), (given) => {
       const found = nearest(given, names)

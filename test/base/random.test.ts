@@ -1,7 +1,6 @@
 /**
- * Chance must be the same everywhere and look like chance: fixed outputs of our own generator (a
- * change of them breaks every recorded seed), forks that do not disturb each other, and chi-square
- * bounds on what is drawn.
+ * Tests the seeded random generator: fixed outputs (changing them breaks every recorded seed),
+ * independence of forks, and chi-square tests of uniformity.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -24,29 +23,32 @@ function chiSquare(counts: readonly number[]): number {
   return counts.reduce((sum, count) => sum + (count - expected) ** 2 / expected, 0)
 }
 
-/** The quantile that a true uniform exceeds once in a million (Wilson and Hilferty's cube). */
+/**
+ * The chi-square value that a uniform distribution exceeds once in a million (Wilson-Hilferty
+ * approximation).
+ */
 function chiSquareBound(freedom: number): number {
   const share = 2 / (9 * freedom)
   return freedom * (1 - share + 4.75 * Math.sqrt(share)) ** 3
 }
 
-describe('the same seed gives the same draws for ever', () => {
+describe('the random generator has fixed outputs', () => {
   test.each([
     [0, [1427488602, 1980682239, 456575201, 3300212312]],
     [1, [573063952, 3268221502, 703077755, 2308299391, 1950625580, 354034397]],
     [Number.MAX_SAFE_INTEGER, [4251970214, 283121339, 3233253927, 4087913446]],
     [-1, [754549516, 1829345342, 2785016680, 2378084626]],
-  ])('of seed %d', (seed, expected) => {
+  ])('for seed %d', (seed, expected) => {
     expect(draws(Random.from(seed), expected.length)).toEqual(expected)
   })
 
-  test('of forks, and of forks of forks', () => {
+  test('for forks and nested forks', () => {
     const network = Random.from(1).fork('network')
     expect(draws(network, 3)).toEqual([3157011719, 4242539744, 3937434022])
     expect(draws(network.fork('a'), 3)).toEqual([3489345531, 2172004603, 3440926078])
   })
 
-  test('in every shape that a draw can take', () => {
+  test('for shuffles, samples, integers and floats', () => {
     const cards = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
     Random.from(7).shuffle(cards)
     expect(cards).toEqual([2, 9, 7, 6, 1, 4, 3, 8, 5, 0])
@@ -55,15 +57,15 @@ describe('the same seed gives the same draws for ever', () => {
     expect(Random.from(7).between(-1, 1)).toBe(-0.9531602784991264)
   })
 
-  test('in the mixing of two words', () => {
+  test('for the mixing function', () => {
     expect([scramble(0, 0), scramble(1, 0), scramble(0, 1)]).toEqual([0, 3667773003, 152309691])
     expect(scramble(0xdeadbeef, 42)).toBe(901624795)
     expect(scramble(4294967295, 4294967295)).toBe(1958662332)
   })
 })
 
-describe('a fork', () => {
-  test('does not depend on how much its parent has drawn, nor disturbs it', () => {
+describe('a forked generator', () => {
+  test("is independent of its parent's position, and does not advance the parent", () => {
     fc.assert(
       fc.property(seeds, fc.string(), fc.nat(50), (seed, purpose, drawn) => {
         const parent = Random.from(seed)
@@ -77,7 +79,7 @@ describe('a fork', () => {
     )
   })
 
-  test('of another purpose, another seed or another depth draws otherwise', () => {
+  test('differs by label, seed and nesting depth', () => {
     const first = new Set<number>()
     for (let seed = 0; seed < 40; seed++) {
       const random = Random.from(seed)
@@ -89,7 +91,7 @@ describe('a fork', () => {
     expect(first.size).toBe(40 * 23)
   })
 
-  test('shares no course with its siblings: their bits agree half the time', () => {
+  test('is uncorrelated with its siblings: their bits agree half the time', () => {
     const [left, right] = [Random.from(5).fork('left'), Random.from(5).fork('right')]
     let agree = 0
     for (let i = 0; i < 2000; i++) {
@@ -99,7 +101,7 @@ describe('a fork', () => {
   })
 })
 
-describe('an integer', () => {
+describe('a random integer', () => {
   test('lies in [0, below)', () => {
     fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 4294967296 }), (seed, below) => {
@@ -109,7 +111,7 @@ describe('an integer', () => {
     )
   })
 
-  test.each([[0], [-1], [4294967297], [NaN]])('below %d is a bug', (below) => {
+  test.each([[0], [-1], [4294967297], [NaN]])('below %d throws', (below) => {
     expect(() => Random.from(1).int(below)).toThrow('needs 1..2^32')
   })
 
@@ -121,7 +123,7 @@ describe('an integer', () => {
   })
 })
 
-test('a number between two bounds reaches neither past one nor up to the other', () => {
+test('a random float lies in [from, to)', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: -1e6, max: 1e6 }), fc.nat(1e6), (seed, from, span) => {
       const drawn = Random.from(seed).between(from, from + span + 1)
@@ -155,7 +157,7 @@ describe('a shuffle', () => {
 })
 
 describe('a sample', () => {
-  test('has different elements of the list, as many as were asked for and exist', () => {
+  test('contains the requested number of distinct elements, up to the list length', () => {
     fc.assert(
       fc.property(seeds, fc.uniqueArray(fc.nat()), fc.nat(12), (seed, list, count) => {
         const sample = Random.from(seed).sample(list, count)
@@ -179,7 +181,7 @@ describe('a sample', () => {
   })
 })
 
-test('picking takes from the list, and from an empty one it is a bug', () => {
+test('picking returns an element of the list, and throws on an empty list', () => {
   fc.assert(
     fc.property(seeds, fc.array(fc.nat(), { minLength: 1 }), (seed, list) => {
       expect(list).toContain(Random.from(seed).pick(list))
@@ -188,7 +190,7 @@ test('picking takes from the list, and from an empty one it is a bug', () => {
   expect(() => Random.from(1).pick([])).toThrow()
 })
 
-test('each bit of either word moves each bit of their mix about half the time', () => {
+test('the mixing function avalanches: each input bit flips each output bit about half the time', () => {
   const random = Random.from(13)
   const flips = Array.from({ length: 64 * 32 }, () => 0)
   const rounds = 400

@@ -1,4 +1,6 @@
-/** Work for clients that together is too much for an agent waits for its turn, or is refused. */
+/**
+ * Tests the byte semaphore that limits concurrent client work: excess work is queued or rejected.
+ */
 import { expect, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { after } from '../../src/agent/system/clock.js'
@@ -6,14 +8,14 @@ import { Room } from '../../src/base/room.js'
 
 const A_MOMENT = 20
 
-/** Work that lasts until it is ended. */
+/** Creates a task that stays pending until the test calls `end`. */
 function lasting(): { readonly done: Promise<string>; end: () => void } {
   let end = (): void => undefined
   const done = new Promise<string>((resolve) => (end = () => resolve('done')))
   return { done, end: () => end() }
 }
 
-test('what finds no room waits, first come, first served, however small', async () => {
+test('the semaphore admits waiters in FIFO order, even if a later one would fit', async () => {
   const room = new Room(10, after)
   const first = lasting()
   const began: string[] = []
@@ -28,13 +30,13 @@ test('what finds no room waits, first come, first served, however small', async 
   expect(began).toEqual(['medium', 'small'])
 })
 
-test('work that fails leaves its room to others', async () => {
+test('a task that fails releases its bytes', async () => {
   const room = new Room(10, after)
   await expect(room.within(10, () => Promise.reject(new Error('no')))).rejects.toThrow('no')
   expect(await room.within(10, () => Promise.resolve('in'))).toBe('in')
 })
 
-test('what waits too long, or behind too much, is not done', async () => {
+test('a task is dropped if it times out or the queue is full', async () => {
   const room = new Room(10, after, A_MOMENT)
   const first = lasting()
   const held = room.within(10, () => first.done)

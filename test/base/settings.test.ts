@@ -1,6 +1,6 @@
 /**
- * Settings declared once: every kind with what it takes and refuses, every problem at once, the
- * names derived for command line and environment, and that no input whatever makes the check throw.
+ * Tests declarative settings: accepted and rejected values of each kind, error reporting, derived
+ * flag and variable names, and that validation never throws.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -34,7 +34,7 @@ const defaults = {
   seeds: [],
 }
 
-describe('a setting takes', () => {
+describe('a setting accepts', () => {
   test.each([
     ['probePeriod', 50, 50],
     ['probePeriod', 60000, 60000],
@@ -61,7 +61,7 @@ describe('a setting takes', () => {
   })
 })
 
-describe('a setting refuses', () => {
+describe('a setting rejects', () => {
   test.each([
     ['probePeriod', 49, '49 is not valid; expected 50 to 60000 ms'],
     ['probePeriod', 60001, '60001 is not valid; expected 50 to 60000 ms'],
@@ -88,8 +88,8 @@ describe('a setting refuses', () => {
   })
 })
 
-describe('all problems', () => {
-  test('are told at once, unknown names with the nearest known one', () => {
+describe('multiple invalid settings', () => {
+  test('are reported together, with suggestions for unknown names', () => {
     const given = { probePeriode: 1, probePeriod: 1, tea: 'hot', profile: 'moon', json: true }
     const { values, problems } = settle(declarations, given)
     expect(problems.map(({ says }) => says)).toEqual([
@@ -101,7 +101,7 @@ describe('all problems', () => {
     expect(values).toEqual({ ...defaults, json: true })
   })
 
-  test('are one RangeError where defaults are replaced by a program', () => {
+  test('throw a single RangeError when passed programmatically', () => {
     expect(withDefaults(declarations, { probePeriod: 50 })).toEqual({
       ...defaults,
       probePeriod: 50,
@@ -115,7 +115,7 @@ describe('all problems', () => {
   })
 })
 
-test('undefined is as good as not given, and what every object inherits is no setting', () => {
+test('undefined counts as not set, and names inherited from Object are unknown settings', () => {
   expect(settle(declarations, { json: undefined })).toEqual({ values: defaults, problems: [] })
   const inherited = Object.fromEntries([
     ['toString', 1],
@@ -124,7 +124,7 @@ test('undefined is as good as not given, and what every object inherits is no se
   expect(settle(declarations, inherited).problems).toHaveLength(2)
 })
 
-test('whatever is given, the values keep to their declarations and nothing throws', () => {
+test('validation of arbitrary input never throws and always yields valid values', () => {
   const key = fc.oneof(fc.constantFrom(...Object.keys(declarations)), fc.string())
   fc.assert(
     fc.property(fc.dictionary(key, fc.jsonValue()), (given) => {
@@ -137,17 +137,17 @@ test('whatever is given, the values keep to their declarations and nothing throw
   )
 })
 
-describe('names and ranges', () => {
+describe('derived setting names and ranges', () => {
   test.each([
     ['probePeriod', '--probe-period', 'MURMUR_PROBE_PERIOD'],
     ['json', '--json', 'MURMUR_JSON'],
     ['apiPortMax', '--api-port-max', 'MURMUR_API_PORT_MAX'],
-  ])('%s is %s and %s', (key, flag, environment) => {
+  ])('%s has flag %s and variable %s', (key, flag, environment) => {
     expect(flagName(key)).toBe(flag)
     expect(environmentName(key)).toBe(environment)
   })
 
-  test('of every kind can be said in words', () => {
+  test('every kind of setting describes its valid range', () => {
     expect(Object.values(declarations).map(validRange)).toEqual([
       '50 to 60000 ms',
       '0 to 9',

@@ -1,4 +1,7 @@
-/** Graphs of values to bytes and back: nothing is lost, nothing is added, junk is a value. */
+/**
+ * Tests serialization of object graphs: round trips are exact, and malformed input is reported
+ * without throwing.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug } from '../../src/base/assert.js'
@@ -40,7 +43,7 @@ function outerFrom(value: unknown): Outer {
 }
 
 describe('a snapshot', () => {
-  test('of any plain value gives that value back, and the same bytes again', () => {
+  test('of any plain value round-trips and re-encodes to the same bytes', () => {
     const values = fc.anything({
       withMap: true,
       withSet: true,
@@ -58,13 +61,13 @@ describe('a snapshot', () => {
   })
 
   test.each([0, -0, NaN, Infinity, -Infinity, 2 ** 53, -(2 ** 53), 0.1, -1, 5e-324])(
-    'keeps the number %p to the bit',
+    'preserves the number %p exactly',
     (value) => {
       expect(Object.is(copyOf(value), value)).toBe(true)
     },
   )
 
-  test('keeps text that is no UTF-8, and keys that mean something to the language', () => {
+  test('preserves lone surrogates and special keys such as __proto__', () => {
     const strange: unknown = JSON.parse('{"__proto__":{"a":1},"constructor":"\\ud800"}')
     const copy = copyOf(strange)
     expect(JSON.stringify(copy)).toBe('{"__proto__":{"a":1},"constructor":"\\ud800"}')
@@ -92,7 +95,7 @@ describe('a snapshot', () => {
     expect(order(copy)).toEqual([['0', '1', '5'], [...map]])
   })
 
-  test('of a generator draws on as the generator does', () => {
+  test('of a random generator continues the same sequence', () => {
     const random = Random.from(7).fork('a purpose')
     random.bits()
     const copy = copyOf(random)
@@ -102,7 +105,7 @@ describe('a snapshot', () => {
     expect(draws(random)).toHaveLength(3)
   })
 
-  test('takes a view of a shared buffer for its content alone', () => {
+  test('of a typed array view contains only the viewed bytes', () => {
     const slab = new Uint8Array([1, 2, 3, 4])
     expect(copyOf(slab.subarray(1, 3))).toStrictEqual(new Uint8Array([2, 3]))
   })
@@ -115,27 +118,27 @@ describe('a snapshot', () => {
     ['a symbol as a key', { [Symbol('a')]: 1 }],
     ['a computed property', Object.defineProperty({}, 'a', { get: (): number => 1 })],
     ['a bigint', 1n],
-  ])('of %s is refused as a bug', (_, value) => {
+  ])('of %s throws a Bug', (_, value) => {
     expect(() => snapshot(value, classes)).toThrow(Bug)
   })
 
-  test('of a chain without end is refused as a bug', () => {
+  test('of a value that is nested too deeply throws', () => {
     let chain: unknown = null
     for (let i = 0; i < 600; i++) chain = [chain]
     expect(() => snapshot(chain)).toThrow('deep')
   })
 })
 
-describe('bytes that are no snapshot', () => {
+describe('an invalid snapshot', () => {
   const bytes = snapshot([new Outer(), 'text', { a: new Uint32Array(3) }], classes)
 
-  test('cut at any place are unreadable', () => {
+  test('is unreadable if truncated at any offset', () => {
     for (let length = 0; length < bytes.length; length++) {
       expect(revive(bytes.slice(0, length), classes)).toEqual({ kind: 'unreadable' })
     }
   })
 
-  test('with anything in them never throw', () => {
+  test('never makes the reader throw', () => {
     const place = fc.nat(bytes.length - 1)
     fc.assert(
       fc.property(place, fc.nat(255), (at, byte) => {
@@ -151,7 +154,7 @@ describe('bytes that are no snapshot', () => {
     )
   })
 
-  test('with a class that is not given are unreadable', () => {
+  test('is unreadable if it uses an unregistered class', () => {
     expect(revive(bytes, { Inner })).toEqual({ kind: 'unreadable' })
   })
 })

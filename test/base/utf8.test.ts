@@ -1,7 +1,4 @@
-/**
- * UTF-8 by hand against the platform's: TextEncoder, and TextDecoder in its fatal mode, over all
- * kinds of bytes.
- */
+/** Compares the project's UTF-8 codec with TextEncoder and with TextDecoder in fatal mode. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeUtf8, readUtf8, utf8Length, writeUtf8 } from '../../src/base/utf8.js'
@@ -16,7 +13,7 @@ const anyText = fc
   .array(fc.oneof(fc.nat(0xffff), fc.integer({ min: 0xd7f0, max: 0xe010 }), fc.nat(0x90)))
   .map((units) => String.fromCharCode(...units))
 
-/** Random bytes, and bytes that look like UTF-8 until one looks closer. */
+/** Lead bytes at the boundaries of valid UTF-8, used to generate almost valid input. */
 const leads = [0x7f, 0x80, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5, 0xff]
 const anyBytes = fc
   .array(fc.oneof(fc.nat(255), fc.constantFrom(...leads), fc.integer({ min: 0x80, max: 0xbf })))
@@ -30,7 +27,7 @@ function platform(bytes: Uint8Array): string | undefined {
   }
 }
 
-describe('encoding', () => {
+describe('UTF-8 encoding', () => {
   test('gives the bytes of TextEncoder, U+FFFD for lone surrogates too', () => {
     fc.assert(
       fc.property(anyText, (text) => {
@@ -42,7 +39,7 @@ describe('encoding', () => {
     )
   })
 
-  test('covers every length at its borders', () => {
+  test('matches TextEncoder at the boundaries of each sequence length', () => {
     const text = '\u0000\u007f\u0080\u07ff\u0800\uffff\u{10000}\u{10ffff}'
     expect([...encodeUtf8(text)]).toEqual([...encoder.encode(text)])
   })
@@ -54,7 +51,7 @@ describe('encoding', () => {
   })
 })
 
-describe('decoding', () => {
+describe('UTF-8 decoding', () => {
   test('agrees with a fatal TextDecoder on any bytes', () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
@@ -64,7 +61,7 @@ describe('decoding', () => {
     )
   })
 
-  test('agrees with it on pairs of bytes, and at the borders of three and four', () => {
+  test('agrees with TextDecoder on byte pairs and at the boundaries of 3- and 4-byte sequences', () => {
     const differing: number[][] = []
     const compare = (list: number[]): void => {
       const bytes = Uint8Array.from(list)
@@ -91,11 +88,11 @@ describe('decoding', () => {
     ['a lone continuation', [0x80]],
     ['a text that ends in the middle', [0x61, 0xe2, 0x82]],
     ['five bytes', [0xf8, 0x88, 0x80, 0x80, 0x80]],
-  ])('refuses %s', (_, list) => {
+  ])('rejects %s', (_, list) => {
     expect(readUtf8(Uint8Array.from(list))).toBeUndefined()
   })
 
-  test('reads a part, and does not look past its end for the rest of a letter', () => {
+  test('decodes a subrange without reading past its end to complete a character', () => {
     const bytes = encodeUtf8('aéb')
     expect(readUtf8(bytes, 1, 3)).toBe('é')
     expect(readUtf8(bytes, 1, 2)).toBeUndefined()
@@ -103,13 +100,13 @@ describe('decoding', () => {
   })
 })
 
-test('long text comes back too, with and without letters beyond ASCII', () => {
+test('long strings round-trip, with and without non-ASCII characters', () => {
   const ascii = 'murmuration '.repeat(500)
   for (const text of [ascii, `${ascii}é${ascii}`, '😀'.repeat(1000)])
     expect(readUtf8(encodeUtf8(text))).toBe(text)
 })
 
-test('each byte of a long text is looked at a few times, wherever its letters beyond ASCII are', () => {
+test('decoding a long string with scattered non-ASCII characters takes linear time', () => {
   const text = `é${'a'.repeat(998)}`.repeat(4)
   let looks = 0
   const counted = (bytes: Uint8Array): Uint8Array =>
@@ -123,7 +120,7 @@ test('each byte of a long text is looked at a few times, wherever its letters be
   expect(looks).toBeLessThan(5 * text.length)
 })
 
-test('well-formed text comes back as it was', () => {
+test('any well-formed string round-trips', () => {
   fc.assert(
     fc.property(fc.string({ unit: anyCharacter }), (text) => {
       expect(readUtf8(encodeUtf8(text))).toBe(text)

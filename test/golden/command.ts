@@ -1,16 +1,18 @@
-/** One word of the scripts' language: what it is called, how it is written, what it does. */
+/** The interface of a golden script command, and helpers for parsing its arguments. */
 import type { Scene } from './scene.js'
 
 export interface Command {
   readonly name: string
-  /** How it is written, for the list in the README beside the scripts. */
+  /** The syntax, as listed in the README of this folder. */
   readonly usage: string
   readonly does: string
-  /** What it prints; lines of the scene are taken by it where time passes. */
+  /**
+   * Runs the command and returns its output lines, including what the simulation logged meanwhile.
+   */
   run(scene: Scene, words: readonly string[]): readonly string[]
 }
 
-/** `1.5` */
+/** Parses seconds, such as `1.5`, and returns milliseconds. */
 export function millisOf(word: string | undefined): number {
   const seconds = Number(word)
   if (word === undefined || !(seconds >= 0))
@@ -23,7 +25,7 @@ export function given(word: string | undefined, what: string): string {
   return word
 }
 
-/** `a b -> c for 3`: the words before and after the arrow, and the rest. */
+/** Returns the arguments before and after a separator such as `->` or `for`. */
 export function split(words: readonly string[], at: string): [string[], string[]] {
   const place = words.indexOf(at)
   return place < 0 ? [[...words], []] : [words.slice(0, place), words.slice(place + 1)]

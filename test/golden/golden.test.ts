@@ -1,6 +1,6 @@
 /**
- * The golden protocol scripts still tell what they told. When a change of the protocol is meant,
- * `npm run golden` writes them anew: read the difference, for it is what the change does.
+ * Checks that the golden protocol scripts still produce their recorded output. After an intended
+ * protocol change, regenerate them with `npm run golden` and review the diff.
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ const folder = new URL('scripts/', import.meta.url).pathname
 const scripts = readdirSync(folder).filter((name) => name.endsWith('.txt'))
 const rewriting = process.env['GOLDEN'] === 'rewrite'
 
-test.each(scripts)('%s (after a change that is meant: npm run golden)', (name) => {
+test.each(scripts)('%s produces its recorded output (update it with npm run golden)', (name) => {
   const path = join(folder, name)
   const script = readFileSync(path, 'utf8')
   const now = played(script)
@@ -19,21 +19,21 @@ test.each(scripts)('%s (after a change that is meant: npm run golden)', (name) =
   else expect(now).toBe(script)
 })
 
-describe('the scripts', () => {
+describe('the golden scripts', () => {
   const all = scripts.map((name) => readFileSync(join(folder, name), 'utf8')).join('\n')
 
-  test('are there, and each begins with what it shows', () => {
+  test('exist, and each starts with a description', () => {
     expect(scripts.length).toBeGreaterThanOrEqual(10)
     for (const name of scripts) expect(readFileSync(join(folder, name), 'utf8')).toMatch(/^# .+\./)
   })
 
-  test('use every command, and none in vain', () => {
+  test('use every command, and contain no errors or timeouts', () => {
     const used = new Set([...all.matchAll(/^> (\S+)/gm)].map((match) => match[1]))
     expect(commands.map(({ name }) => name).filter((name) => !used.has(name))).toEqual([])
     expect(all).not.toMatch(/there is no |write it as|in two minutes/)
   })
 
-  test('have a page that names every command', () => {
+  test('have a README that lists every command', () => {
     const page = readFileSync(new URL('README.md', import.meta.url), 'utf8')
     const missing = commands.filter(
       ({ usage, does }) => !page.includes(`| \`${usage}\` | ${does} |`),
@@ -41,7 +41,7 @@ describe('the scripts', () => {
     expect(missing.map(({ usage, does }) => `| \`${usage}\` | ${does} |`)).toEqual([])
   })
 
-  test('a mistake in a script is told where it stands', () => {
+  test('print an error directly below an invalid command', () => {
     const wrong = '# Wrong.\n> settled a\n> cras a\n> crash b\n'
     expect(played(wrong).split('\n')).toEqual([
       '# Wrong.',

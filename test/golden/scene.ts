@@ -1,6 +1,6 @@
 /**
- * The virtual network of one script: nodes by short labels, links that take a millisecond, and a
- * record of what was sent and told that is printed line by line.
+ * The simulated cluster of one golden script. Nodes have short labels, links have a delay of 1 ms,
+ * and messages and events are collected as output lines.
  */
 import { sayingOf } from '../../src/agent/events/events.js'
 import { eventWords } from '../../src/cli/layout/event-words.js'
@@ -14,28 +14,28 @@ import type { Sent } from '../../simulations/network.js'
 import { clockText, HostLegend, messageLine } from '../../simulations/transcript.js'
 import { World } from '../../simulations/world.js'
 
-/** One for all: what is drawn differs from node to node by its label and place. */
+/** Shared by all scripts. Each node derives its own random sequence from this seed. */
 const SEED = 1
 
 /** Which messages and events are shown. */
 export interface Shown {
-  /** Kinds of messages, `messages` for all of them, and `events`. */
+  /** Message or event kinds. `messages` selects all messages, and `events` all events. */
   readonly kinds: readonly string[]
-  /** Only what these send, receive or say; all when empty. */
+  /** Labels of the nodes whose messages and events are shown. Empty means all nodes. */
   readonly of: readonly string[]
 }
 
 export class Scene {
   shown: Shown = { kinds: ['events'], of: [] }
   settings: Partial<GossipSettings> = {}
-  /** What happened since it was last taken; bounded by one command. */
+  /** Pending output, bounded by what one command prints. */
   private lines: string[] = []
   /** Bounded by the hosts of the script. */
   private readonly hosts = new Map<string, VirtualHost>()
   private readonly legend = new HostLegend(() => this.hosts)
   private made: World | undefined
 
-  /** Made with the first node: settings come before. */
+  /** Created lazily, so that a script can change settings before it adds the first node. */
   get world(): World {
     this.made ??= this.make()
     return this.made
@@ -69,7 +69,7 @@ export class Scene {
     return taken
   }
 
-  /** `3.305 s` */
+  /** The simulated time, formatted like `3.305 s`. */
   get time(): string {
     return `${clockText(this.world.now).trim()} s`
   }
@@ -99,7 +99,7 @@ export class Scene {
     this.say(`${by} says ${this.named(words)}`)
   }
 
-  /** Host ids are drawn: labels are read more easily. */
+  /** Replaces random host IDs with node labels, for readability. */
   private named(words: string): string {
     return [...this.hosts].reduce(
       (text, [label, host]) => text.replaceAll(host.hostId, label),

@@ -1,7 +1,6 @@
 /**
- * Golden protocol scripts: lines that begin with `> ` are commands, what follows each is what it
- * prints, and lines that begin with `#` are for the reader. A script is right when running its
- * commands gives the very text.
+ * Runs golden protocol scripts. Lines starting with `> ` are commands, lines starting with `#` are
+ * comments, and the rest is recorded output. A script passes if running it reproduces its text.
  */
 import { count } from './commands/count.js'
 import { crash } from './commands/crash.js'
@@ -42,13 +41,13 @@ export const commands: readonly Command[] = [
 
 const MARK = '> '
 
-/** The script with what its commands print now. */
+/** Runs the commands and returns the script with fresh output. */
 export function played(script: string): string {
   const scene = new Scene()
   const lines: string[] = []
   let printed = false
   for (const line of script.trimEnd().split('\n')) {
-    // What a former run printed, and the empty lines below it, is written anew.
+    // Drop the recorded output and the blank lines after it; both are regenerated.
     const kept = line.startsWith(MARK) || line.startsWith('#') || (line === '' && !printed)
     if (!kept) continue
     if (printed) lines.push('')

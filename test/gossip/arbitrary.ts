@@ -1,7 +1,4 @@
-/**
- * Arbitrary values of the protocol, and their bytes: every rumor and message that a node could
- * send.
- */
+/** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
 import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
 import { ACCUSERS_MAX, NUMBER_LIMIT, writeRumor, type Rumor } from '../../src/gossip/wire/claim.js'
@@ -19,7 +16,7 @@ import { isGone, states } from '../../src/gossip/precedence.js'
 
 const word = fc.nat(0xffffffff)
 export const tag = fc.integer({ min: 0, max: 2 ** 48 - 1 })
-/** Small numbers, as they are, and numbers up to what is believed. */
+/** A mix of typical small numbers and numbers up to the decoder's limit. */
 export const count = fc.oneof(fc.nat(300), fc.integer({ min: 0, max: NUMBER_LIMIT - 1 }))
 const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 8 })
 const state = fc.constantFrom(...states)
@@ -115,7 +112,7 @@ export const message: fc.Arbitrary<Message> = fc.record({
   time: fc.nat(2 ** 48 - 1),
 })
 
-/** The bytes of a message, its sections in the order of their numbers. */
+/** Encodes a message, with its sections in numeric order. */
 export function bytesOf(sent: Message): Uint8Array {
   const out = new Writer(65536)
   writeHead(out, sent, sent.body)
@@ -143,7 +140,10 @@ export function bytesOf(sent: Message): Uint8Array {
   return out.take()
 }
 
-/** Once something was refused, the whole message is: an empty section would take that back. */
+/**
+ * Skips the section if the writer has overflowed, because closing an empty section would clear the
+ * overflow.
+ */
 function section(out: Writer, number: number, write: () => void): void {
   if (out.full) return
   const mark = openSection(out, number)

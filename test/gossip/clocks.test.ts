@@ -1,4 +1,7 @@
-/** The clocks of more members than a node remembers. */
+/**
+ * Tests the estimate of cluster time from the clocks of peers, also with more peers than a node
+ * tracks.
+ */
 import { expect, test } from '@jest/globals'
 import { Outbox } from '../../src/gossip/outbox.js'
 import { clocksOf, node } from './fixture.js'
@@ -6,7 +9,7 @@ import { clocksOf, node } from './fixture.js'
 const WALL = 1_800_000_000_000
 const HOUR = 3_600_000
 
-test('wrong clocks are remembered for longer than right ones, and outvote nobody by that', () => {
+test('skewed clocks are tracked longer than correct ones, but do not shift the cluster time', () => {
   const clocks = clocksOf(new Outbox(), WALL)
   const times = new Set<number>()
   for (let number = 1; number <= 1000; number++) {
@@ -21,7 +24,7 @@ test('wrong clocks are remembered for longer than right ones, and outvote nobody
   expect(named.length).toBeLessThan(100)
 })
 
-test('a machine that slept keeps its time though one other clock stood still with it', () => {
+test('a node whose clock jumps after a suspend keeps the new time although one peer still reports the old time', () => {
   const clocks = clocksOf(new Outbox(), WALL)
   const hear = (number: number, clock: number): void =>
     clocks.heard(node(number), { clock, time: 0 }, node(0))

@@ -1,7 +1,7 @@
 /**
- * Bytes and messages: whatever can be said comes back as it was said, and whatever else arrives is
- * junk as a value. Damage is done to real messages, cut at every byte and flipped at every bit,
- * because random bytes seldom get far.
+ * Tests the gossip codec: every valid message round-trips, and any other input yields a decode
+ * error without throwing. Real messages are truncated and bit-flipped, because random bytes rarely
+ * get past the header.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -46,8 +46,8 @@ function withSection(number: number, ...content: number[]): Uint8Array {
   return Uint8Array.from([...bytesOf(ping), number, 0, 0, content.length, ...content])
 }
 
-describe('what is sent comes back', () => {
-  test('as every message, with any of its sections', () => {
+describe('gossip codec round trip', () => {
+  test('preserves every message, with any combination of sections', () => {
     fc.assert(
       fc.property(message, (sent) => {
         expect(decode(bytesOf(sent), LIMIT)).toEqual(sent)
@@ -56,7 +56,7 @@ describe('what is sent comes back', () => {
     )
   })
 
-  test('as every rumor, without a byte left', () => {
+  test('preserves every rumor and consumes all its bytes', () => {
     fc.assert(
       fc.property(rumor, (told) => {
         const out = new Writer(1024)
@@ -69,7 +69,7 @@ describe('what is sent comes back', () => {
     )
   })
 
-  test('as the very identity that is known already, whatever stands before and behind it', () => {
+  test('reuses the cached object for an identity that is already known', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const known = new Map<number, Identity>()
@@ -87,11 +87,11 @@ describe('what is sent comes back', () => {
     )
   })
 
-  test('a ping without news takes 27 bytes', () => {
+  test('a ping without rumors takes 27 bytes', () => {
     expect(bytesOf(ping)).toHaveLength(27)
   })
 
-  test('phi is told in tenths, at most 25.5', () => {
+  test('phi is encoded in tenths and capped at 25.5', () => {
     const out = new Writer(64)
     const accusers = [8.04, 25.5, 30].map((phi, by) => ({ by: by + 1, phi }))
     writeRumor(out, { kind: 'claim', about: 1, state: 'suspect', incarnation: 0, accusers })
@@ -100,8 +100,8 @@ describe('what is sent comes back', () => {
   })
 })
 
-describe('what was damaged is junk or another message, never an exception', () => {
-  test('random bytes, with and without a true version', () => {
+describe('decoding corrupt input never throws', () => {
+  test('on random bytes, with and without a valid version', () => {
     const first = fc.constantFrom(WIRE_VERSION, WIRE_VERSION - 1)
     fc.assert(
       fc.property(first, fc.nat(0x1f), fc.uint8Array({ maxLength: 200 }), (version, kind, rest) => {
@@ -112,7 +112,7 @@ describe('what was damaged is junk or another message, never an exception', () =
     )
   })
 
-  test('messages cut anywhere', () => {
+  test('on truncated messages', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const bytes = bytesOf(sent)
@@ -127,7 +127,7 @@ describe('what was damaged is junk or another message, never an exception', () =
     )
   })
 
-  test('messages with any bits flipped', () => {
+  test('on messages with flipped bits', () => {
     const flips = fc.array(fc.nat(), { minLength: 1, maxLength: 6 })
     fc.assert(
       fc.property(message, flips, (sent, places) => {
@@ -145,45 +145,45 @@ describe('what was damaged is junk or another message, never an exception', () =
   })
 })
 
-describe('junk says why', () => {
+describe('a decode error reports its reason', () => {
   const whole = bytesOf(ping)
 
   test.each([
     ['nothing', Uint8Array.of(), 'empty'],
     ['one byte', Uint8Array.of(WIRE_VERSION), 'empty'],
-    ['a version to come', Uint8Array.of(WIRE_VERSION + 1, ...whole.subarray(1)), 'version'],
-    ['a version long gone', Uint8Array.of(WIRE_VERSION + 254, ...whole.subarray(1)), 'version'],
-    ['a kind that is none', Uint8Array.of(WIRE_VERSION, 0x0f, ...whole.subarray(2)), 'kind'],
-    ['a head cut short', whole.subarray(0, 26), 'truncated'],
-    ['a section cut short', withSection(SECTION.wants, 1, 2, 3).subarray(0, 32), 'malformed'],
-    ['a want cut short', withSection(SECTION.wants, 1, 2, 3), 'malformed'],
+    ['a future version', Uint8Array.of(WIRE_VERSION + 1, ...whole.subarray(1)), 'version'],
+    ['an obsolete version', Uint8Array.of(WIRE_VERSION + 254, ...whole.subarray(1)), 'version'],
+    ['an unknown message kind', Uint8Array.of(WIRE_VERSION, 0x0f, ...whole.subarray(2)), 'kind'],
+    ['a truncated header', whole.subarray(0, 26), 'truncated'],
+    ['a truncated section', withSection(SECTION.wants, 1, 2, 3).subarray(0, 32), 'malformed'],
+    ['a truncated pull request', withSection(SECTION.wants, 1, 2, 3), 'malformed'],
     ['three buckets', withSection(SECTION.buckets, ...new Array<number>(12).fill(1)), 'malformed'],
     ['a fold of three', withSection(SECTION.rows, 3, 0), 'malformed'],
-    ['more buckets told than there are', withSection(SECTION.rows, 1, 2, 0, 0), 'malformed'],
-    ['a state that is none', withSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0), 'malformed'],
+    ['more listed buckets than exist', withSection(SECTION.rows, 1, 2, 0, 0), 'malformed'],
+    ['an unknown member state', withSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0), 'malformed'],
     [
       'a name too long',
       withSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)),
       'malformed',
     ],
-    ['a name that is no text', withSection(SECTION.cluster, 1, 0xff), 'malformed'],
-  ])('%s', (_, bytes, reason) => {
+    ['a name that is invalid UTF-8', withSection(SECTION.cluster, 1, 0xff), 'malformed'],
+  ])('for %s', (_, bytes, reason) => {
     expect(reasonOf(bytes)).toBe(reason)
   })
 
-  test('more bytes than the channel allows', () => {
+  test('for a message over the size limit', () => {
     expect(reasonOf(whole, whole.length)).toBe('message')
     expect(reasonOf(whole, whole.length - 1)).toBe('oversized')
   })
 
-  test('numbers that no node would reach', () => {
+  test('for an incarnation beyond the number limit', () => {
     const beyond = { ...ping, incarnation: NUMBER_LIMIT }
     expect(reasonOf(bytesOf(beyond))).toBe('truncated')
   })
 })
 
-describe('other versions', () => {
-  test('the one before is read', () => {
+describe('wire version compatibility', () => {
+  test('messages of the previous version are decoded', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const bytes = Uint8Array.from(bytesOf(sent))
@@ -193,7 +193,7 @@ describe('other versions', () => {
     )
   })
 
-  test('a section of a later one is skipped, wherever it stands', () => {
+  test('an unknown section is skipped at any position', () => {
     const later = fc.record({
       number: fc.integer({ min: Math.max(...Object.values(SECTION)) + 1, max: 255 }),
       content: fc.uint8Array({ maxLength: 20 }),
@@ -220,7 +220,7 @@ describe('other versions', () => {
   })
 })
 
-test('a cluster is marked by the FNV-1a hash of its name', () => {
+test('the cluster tag is the FNV-1a hash of the cluster name', () => {
   // Values of the reference tests of FNV-1a, 32 bits (Noll).
   expect(clusterTag('')).toBe(0x811c9dc5)
   expect(clusterTag('a')).toBe(0xe40c292c)

@@ -1,6 +1,6 @@
 /**
- * Single pings in virtual time: answered once, expired once, never lost by a stall, and never more
- * than their bound.
+ * Tests the table of pending pings in virtual time: acks, timeouts, process pauses and the size
+ * limit.
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ function fresh(): Contacts {
   return new Contacts(Random.from(1))
 }
 
-test('each contact is answered or expires, once, and never before its time', () => {
+test('each pending ping is either acked or expires, exactly once and never early', () => {
   const step = fc.record({ patience: fc.nat(50), pass: fc.nat(30), answer: fc.boolean() })
   fc.assert(
     fc.property(fc.array(step), (steps) => {
@@ -43,7 +43,7 @@ test('each contact is answered or expires, once, and never before its time', () 
   )
 })
 
-test('a stall gives everybody the time again', () => {
+test('a process pause postpones the deadlines of pending pings', () => {
   const contacts = fresh()
   contacts.open(purpose, 0, 100)
   contacts.shift(5000)
@@ -52,7 +52,7 @@ test('a stall gives everybody the time again', () => {
   expect(contacts.expire(5100)).toHaveLength(1)
 })
 
-test('it is full at 1024, until one is answered', () => {
+test('the table is full at 1024 pending pings, until one is acked', () => {
   const contacts = fresh()
   const opened = Array.from({ length: 1024 }, () => contacts.open(purpose, 0, 100))
   expect(contacts.full).toBe(true)
@@ -60,7 +60,7 @@ test('it is full at 1024, until one is answered', () => {
   expect(contacts.full).toBe(false)
 })
 
-test('numbers are different, 32 bits, and go round at the end', () => {
+test('sequence numbers are distinct 32-bit integers', () => {
   const contacts = new Contacts(Random.from(2))
   const taken = Array.from({ length: 100 }, () => contacts.number())
   expect(new Set(taken).size).toBe(100)

@@ -1,7 +1,6 @@
 /**
- * What a node must not forget: whatever was stored is read again, and whatever cannot be what was
- * stored is named by its key, by any damage to any value, without an exception and without anything
- * skipped.
+ * Tests restoring a node's persisted gossip state. Valid state round-trips, and corruption is
+ * reported with the affected key, without throwing.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -37,7 +36,7 @@ const member = fc.record({
   since: count,
 })
 
-test('what was stored is read again', () => {
+test('persisted members and counters are restored unchanged', () => {
   const members = fc.uniqueArray(member, { selector: (one) => one.identity.hostId, maxLength: 6 })
   fc.assert(
     fc.property(members, (list) => {
@@ -57,46 +56,46 @@ test('what was stored is read again', () => {
   )
 })
 
-test('a time before the epoch, from a wrong clock, is stored as the epoch', () => {
+test('a negative timestamp from a wrong clock is stored as 0', () => {
   const one = { identity: node(1), state: 'left', incarnation: 0 } as const
   const entry: [string, Uint8Array] = [keys.member(node(1).hostId), rememberedBytes(one, -5.5)]
   expect(restore(stored(entry), 'test')).toMatchObject({ restored: { members: [{ since: 0 }] } })
 })
 
-describe('an empty store', () => {
-  test('is a fresh one', () => {
+describe('detecting an empty store', () => {
+  test('a store without keys is fresh', () => {
     expect(restore(new Map(), 'test')).toEqual({ kind: 'fresh' })
   })
 
-  test('is not one that lost who it belongs to', () => {
+  test('a store that lacks only the node key is corrupt', () => {
     const lost = stored()
     lost.delete(keys.node)
     expect(restore(lost, 'test')).toEqual({ kind: 'damaged', key: keys.node })
   })
 
-  test('is none where the first numbers were not yet stored', () => {
+  test('a store with only the node key is restored with zero counters', () => {
     const begun = new Map([[keys.node, nodeBytes('test', hostId)]])
     const restored = { hostId, generation: 0, outrun: 0, seen: 0, members: [] }
     expect(restore(begun, 'test')).toEqual({ kind: 'restored', restored })
   })
 })
 
-test('the store of another cluster is told by its name', () => {
+test("a store of another cluster is reported with that cluster's name", () => {
   expect(restore(stored(), 'prod')).toEqual({ kind: 'foreign', cluster: 'test' })
 })
 
-test('the store of a newer program is told by its format, whatever else it holds', () => {
+test('a store written in a newer format is reported as newer, whatever else it contains', () => {
   const newer = stored([keys.node, Uint8Array.of(2, 0xff, 0xff)])
   expect(restore(newer, 'test')).toEqual({ kind: 'newer', format: 2 })
 })
 
-describe('damage', () => {
+describe('restoring a corrupt store', () => {
   const one = { identity: node(1), state: 'left', incarnation: 3 } as const
   const key = keys.member(node(1).hostId)
   const whole = stored([key, rememberedBytes(one, 1_700_000_000_000)])
   const anyKey = fc.constantFrom(...whole.keys())
 
-  test('by cutting any value anywhere is named', () => {
+  test('reports the key of a truncated value', () => {
     for (const [name, bytes] of whole) {
       for (let size = 0; size < bytes.length; size++) {
         const cut = new Map([...whole, [name, bytes.slice(0, size)]])
@@ -105,14 +104,14 @@ describe('damage', () => {
     }
   })
 
-  test('by bytes too many is named', () => {
+  test('reports the key of a value with trailing bytes', () => {
     for (const [name, bytes] of whole) {
       const longer = new Map([...whole, [name, Uint8Array.of(...bytes, 0)]])
       expect(restore(longer, 'test')).toEqual({ kind: 'damaged', key: name })
     }
   })
 
-  test('of any other kind is named, or read as what it then says, but never thrown', () => {
+  test('never throws on random bytes or flipped bits, and never restores out-of-range numbers', () => {
     const junk = fc.uint8Array({ maxLength: 80 })
     fc.assert(
       fc.property(anyKey, junk, fc.nat(), fc.boolean(), (name, random, place, flip) => {
@@ -131,7 +130,7 @@ describe('damage', () => {
     )
   })
 
-  test('by a member stored under the name of another is named', () => {
+  test("reports a member stored under another member's key", () => {
     const other = keys.member(node(2).hostId)
     const mixed = stored([other, rememberedBytes(one, 0)])
     expect(restore(mixed, 'test')).toEqual({ kind: 'damaged', key: other })
@@ -141,7 +140,7 @@ describe('damage', () => {
     [keys.generation, numberBytes(NUMBER_LIMIT)],
     [keys.seen, numberBytes(Number.MAX_SAFE_INTEGER)],
     [key, rememberedBytes({ ...one, incarnation: NUMBER_LIMIT }, 0)],
-  ])('of %s to a number that no node would reach is named', (name, bytes) => {
+  ])('reports %s if its number is out of range', (name, bytes) => {
     const beyond = new Map([...whole, [name, bytes]])
     expect(restore(beyond, 'test')).toEqual({ kind: 'damaged', key: name })
   })

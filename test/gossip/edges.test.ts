@@ -1,6 +1,6 @@
 /**
- * The steady edges: who observes whom follows from the member set alone, so any two nodes that see
- * the same members agree; nobody is left unobserved; and one member more or less moves few edges.
+ * Tests the monitoring topology. It depends only on the member set, so nodes with the same view
+ * agree on it. Every member has an observer, and a join or leave changes few pairs.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -33,7 +33,7 @@ function rowsOf(members: Members): RowNumber[] {
   return Array.from({ length: members.end }, (_, row) => row)
 }
 
-/** Every edge by the names of both ends. */
+/** Returns all monitoring pairs as `observer>subject`, by node name. */
 function edgesOf(members: Members, count: number): Set<string> {
   const name = (row: RowNumber): string => members.identity(row).name
   const list = rowsOf(members)
@@ -42,8 +42,8 @@ function edgesOf(members: Members, count: number): Set<string> {
   return new Set(list)
 }
 
-describe('who observes whom', () => {
-  test('is the inverse of who is observed by whom', () => {
+describe('the monitoring topology', () => {
+  test('has observer and subject relations that are inverses', () => {
     fc.assert(
       fc.property(some, orders, (numbers, count) => {
         const members = tableWith(numbers)
@@ -58,7 +58,7 @@ describe('who observes whom', () => {
     )
   })
 
-  test('is the same asked of all at once as asked of each', () => {
+  test('is the same whether computed for all members at once or for each separately', () => {
     fc.assert(
       fc.property(some, fc.nat(500), orders, (numbers, gone, count) => {
         const members = tableWith(numbers)
@@ -70,7 +70,7 @@ describe('who observes whom', () => {
     )
   })
 
-  test('leaves nobody without an observer, gives nobody more than K, and nobody himself', () => {
+  test('gives each member 1 to K distinct observers, excluding itself', () => {
     fc.assert(
       fc.property(some, orders, (numbers, count) => {
         const members = tableWith(numbers)
@@ -85,7 +85,7 @@ describe('who observes whom', () => {
     )
   })
 
-  test('does not depend on how a node came to know the members', () => {
+  test('does not depend on the order in which members were added', () => {
     const shuffled = some.chain((numbers) =>
       fc.tuple(fc.constant(numbers), fc.shuffledSubarray(numbers, { minLength: numbers.length })),
     )
@@ -96,11 +96,11 @@ describe('who observes whom', () => {
     )
   })
 
-  test('changes by at most three edges an order when one member comes or goes', () => {
+  test('changes at most three pairs per ring when one member joins or leaves', () => {
     fc.assert(
       fc.property(some, orders, (numbers, count) => {
         const [first, ...rest] = numbers
-        // Smaller ones are complete: there everybody observes everybody.
+        // In smaller clusters every member monitors every other member.
         fc.pre(first !== undefined && rest.length - 1 > count)
         const [before, after] = [
           edgesOf(tableWith(rest), count),
@@ -114,7 +114,7 @@ describe('who observes whom', () => {
     )
   })
 
-  test('is everybody for everybody while there are no more others than orders', () => {
+  test('is a complete graph if there are at most K other members', () => {
     const members = tableOf(4)
     for (const row of rowsOf(members)) {
       const others = rowsOf(members).filter((other) => other !== row)
@@ -123,7 +123,7 @@ describe('who observes whom', () => {
     }
   })
 
-  test('heeds only those present', () => {
+  test('excludes members that are down or have left', () => {
     const members = tableOf(10)
     for (const row of [3, 4, 5]) members.set(row, 'down', 0, 0)
     members.set(6, 'left', 0, 0)
@@ -131,21 +131,21 @@ describe('who observes whom', () => {
     expect(all.filter((row) => row >= 3 && row <= 6)).toEqual([])
   })
 
-  test('uses one order less from edgesThin members on, but never none', () => {
+  test('uses one ring fewer from edgesThin members on, but keeps at least one if enabled', () => {
     expect([2, 99, 100, 10000].map((count) => ordersFor(settings, count))).toEqual([3, 3, 2, 2])
     expect(ordersFor({ ...settings, edges: 1 }, 100)).toBe(1)
     expect(ordersFor({ ...settings, edges: 0 }, 100)).toBe(0)
   })
 })
 
-describe('the edges of a node', () => {
+describe("a node's monitored peers", () => {
   function edgesAt(members: Members, now: number): Edges {
     const edges = new Edges(settings, members, Random.from(1).fork('edges'))
     edges.take(now, false)
     return edges
   }
 
-  /** How often each row was due until a time. */
+  /** Counts the pings due to each member up to the given time. */
   function dueUntil(edges: Edges, until: number): Map<RowNumber, number> {
     const due = new Map<RowNumber, number>()
     for (let now = edges.wakeAt; now <= until; now = edges.wakeAt) {
@@ -154,7 +154,7 @@ describe('the edges of a node', () => {
     return due
   }
 
-  test('go to its subjects, each once a period', () => {
+  test('are each pinged once per period', () => {
     const members = tableOf(20)
     const edges = edgesAt(members, 0)
     const due = dueUntil(edges, 10 * settings.edgePeriod)
@@ -162,7 +162,7 @@ describe('the edges of a node', () => {
     for (const count of due.values()) expect([9, 10]).toContain(count)
   })
 
-  test('go along with rounds that are near, and need no waking of their own then', () => {
+  test('are pinged together with a nearby probe round, without a separate timer', () => {
     const edges = edgesAt(tableOf(20), 0)
     const last = new Map<RowNumber, number>()
     for (let round = 1000; round < 100_000; round += 1001) {
@@ -176,7 +176,7 @@ describe('the edges of a node', () => {
     expect(last.size).toBe(3)
   })
 
-  test('are chosen anew soon after a change, and those that stay keep their history', () => {
+  test('are recomputed shortly after a membership change, and retained peers keep their phi history', () => {
     const members = tableOf(20)
     const edges = edgesAt(members, 0)
     const before = subjectsOf(members, SELF, 3).map((row) => ({ row, accrual: edges.of(row) }))
@@ -191,7 +191,7 @@ describe('the edges of a node', () => {
     for (const { row, accrual } of before.slice(1)) expect(edges.of(row)).toBe(accrual)
   })
 
-  test('fall silent one by one, and not while this process stood still', () => {
+  test('are reported silent after missed acks, but not after a local process pause', () => {
     const members = tableOf(3)
     const [edges, still] = [edgesAt(members, 0), edgesAt(members, 0)]
     edges.of(1)?.arrive(settings.edgePeriod)
@@ -202,7 +202,7 @@ describe('the edges of a node', () => {
     expect(still.silent(later, 8)).toEqual([])
   })
 
-  test('hold nothing against the instance that came after the silent one', () => {
+  test("do not attribute an old instance's silence to the restarted one", () => {
     const members = tableOf(3)
     const edges = edgesAt(members, 0)
     const later = 10 * settings.edgePeriod
@@ -211,7 +211,7 @@ describe('the edges of a node', () => {
     expect(edges.silent(later, 8).map(({ row }) => row)).toEqual([2])
   })
 
-  test('wake their node when the next silence says enough', () => {
+  test('schedule a wake-up for the moment phi crosses the threshold', () => {
     const edges = edgesAt(tableOf(3), 0)
     for (let now = 500; now < 300_000; now += settings.edgePeriod) {
       edges.take(now, true)
@@ -229,7 +229,7 @@ describe('the edges of a node', () => {
     expect(edges.wakeAt).toBe(303_500 + settings.edgePeriod / 12)
   })
 
-  test('count intervals from the first answer on: what came before was none', () => {
+  test('measure arrival intervals only from the first ack on', () => {
     const edges = edgesAt(tableOf(3), 0)
     for (const now of [200, 3200, 6200]) edges.arrive(1, now)
     expect(edges.of(1)?.expectedAt).toBe(6200 + settings.edgePeriod)

@@ -1,7 +1,7 @@
 /**
- * Facts and their deltas (scuttlebutt): one owner that changes its facts at random, readers that
- * are told any part of it in any order, twice or never. A reader that knows a version has no gap
- * before it, and one repair makes it equal.
+ * Tests Scuttlebutt-style dissemination of node metadata. An owner makes random changes, and a
+ * receiver gets deltas reordered, duplicated or not at all. The receiver never has a gap below its
+ * version, and one repair brings it up to date.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -49,7 +49,7 @@ const change = fc.record({
   value: fc.option(fc.uint8Array({ maxLength: 8 })),
 })
 
-/** What the owner had after each change. */
+/** Returns the owner's metadata before the first change and after each change. */
 function historyOf(changes: readonly { key: string; value: Uint8Array | null }[]): Facts[] {
   let facts = noFacts
   return [
@@ -62,10 +62,10 @@ function historyOf(changes: readonly { key: string; value: Uint8Array | null }[]
 
 const about = node(OWNER).tag
 
-describe('deltas', () => {
+describe('metadata deltas', () => {
   const telling = fc.record({ at: fc.nat(), from: fc.nat(), skip: fc.nat(6), take: fc.nat(6) })
 
-  test('in any parts and any order leave no gap, and a repair makes equal', () => {
+  test('leave no gap when delivered partially in any order, and one repair converges', () => {
     const run = fc.record({
       changes: fc.array(change, { minLength: 1, maxLength: 15 }),
       tellings: fc.array(telling, { maxLength: 20 }),
@@ -89,7 +89,7 @@ describe('deltas', () => {
     )
   })
 
-  /** Whatever of the newest facts is no newer than the version known, is known. */
+  /** Asserts that the receiver has every current entry up to the version it claims. */
   function noGap({ members }: Reader, newest: Facts): void {
     const known = members.version(OWNER)
     for (const fact of newest) {
@@ -97,7 +97,7 @@ describe('deltas', () => {
     }
   }
 
-  test('name what lies before them, so that the one who lacks it asks', () => {
+  test('name their preceding version, so a receiver that lacks it pulls the missing entries', () => {
     const history = historyOf(['a', 'b', 'a', 'c'].map((key) => ({ key, value: null })))
     expect(factsAfter(about, history[4] ?? noFacts, 2)).toMatchObject([
       { key: 'a', after: 2, version: 3 },
@@ -109,7 +109,7 @@ describe('deltas', () => {
     expect(it.keeper.take(100)).toEqual(new Map([[2, [{ about, after: 0 }]]]))
   })
 
-  test('of an owner within its quota are taken by a reader that holds what it has replaced', () => {
+  test("are accepted even if stale entries temporarily put the receiver over the owner's quota", () => {
     const big = (key: string, size: number) => ({ key, value: new Uint8Array(size) })
     const history = historyOf([
       big('a', 500),
@@ -126,7 +126,7 @@ describe('deltas', () => {
     expect(it.members.facts(OWNER)).toEqual(newest)
   })
 
-  test('without end are refused, and counted', () => {
+  test('that far exceed the quota are rejected and counted', () => {
     const it = reader()
     for (let version = 1; version <= 100; version++) {
       const claim = { about, after: version - 1, version, key: `k${version}` }
@@ -137,7 +137,7 @@ describe('deltas', () => {
   })
 })
 
-test('every fact that this program publishes has a budget of its own', () => {
+test('every metadata key that the agent publishes is listed as reserved', () => {
   const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
   const named = files
     .filter((file) => file.endsWith('.ts'))
@@ -146,8 +146,8 @@ test('every fact that this program publishes has a budget of its own', () => {
   expect(named.sort()).toEqual([...OWN_FACTS].sort())
 })
 
-describe('what is heard', () => {
-  test('of nobody, of oneself and of those gone is not taken', () => {
+describe('received metadata', () => {
+  test('is ignored for unknown members, departed members and the local node', () => {
     const it = reader()
     it.members.set(OWNER, 'left', 0, 0)
     const claim = { kind: 'fact', after: 0, version: 1, key: 'a', value: null } as const
@@ -159,7 +159,7 @@ describe('what is heard', () => {
     expect([it.members.version(SELF), it.members.version(OWNER)]).toEqual([0, 0])
   })
 
-  test('only as a version is pulled soon, in one batch a teller, if it is news', () => {
+  test('that only announces a newer version is pulled shortly after, in one batch per sender', () => {
     const it = reader()
     it.keeper.announced({ kind: 'version', about, version: 3 }, 2, 10)
     it.keeper.announced({ kind: 'version', about: node(2).tag, version: 1 }, 2, 30)
@@ -176,10 +176,10 @@ describe('what is heard', () => {
   })
 })
 
-describe('publishing', () => {
+describe('publishing metadata', () => {
   const bytes = Uint8Array.from([1, 2])
 
-  test('gives each change the next version, and what changes nothing none', () => {
+  test('increments the version for each change, but not for a no-op', () => {
     const { keeper, members, outbox } = reader()
     keeper.publish('a', bytes)
     keeper.publish('a', Uint8Array.from(bytes))
@@ -200,7 +200,7 @@ describe('publishing', () => {
     ['a long key', 'ä'.repeat(33), bytes, 'a metadata key must have 1 to 64 bytes, not 66'],
     ['a large value', 'a', new Uint8Array(32769), 'at most 32768 bytes, not 32769'],
     ['more than the quota', 'a', new Uint8Array(1008), 'would take 1025 bytes; its quota is 1024'],
-  ])('refuses %s and says why', (_, key, value, reason) => {
+  ])('rejects %s with a reason', (_, key, value, reason) => {
     const { keeper, members, outbox } = reader()
     keeper.publish(key, value)
     expect(eventsOf(outbox)).toMatchObject([
@@ -209,7 +209,7 @@ describe('publishing', () => {
     expect(members.version(SELF)).toBe(0)
   })
 
-  test('counts a fact as its key, its value and sixteen bytes more', () => {
+  test('counts an entry as its key and value plus 16 bytes', () => {
     expect(weigh([{ key: 'ä', version: 1, value: bytes }])).toBe(20)
     const { keeper, members } = reader()
     keeper.publish('a', new Uint8Array(1007))

@@ -1,4 +1,7 @@
-/** What a failed probe says of the probed, and what of the prober. Virtual time. */
+/**
+ * Tests how probe outcomes and phi affect the target's state and the prober's local health, in
+ * virtual time.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { Effect, Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -15,7 +18,10 @@ import { node } from './fixture.js'
 
 const PROBED: RowNumber = 1
 
-/** A node of eight that was answered a moment ago, and a probe of its that began before. */
+/**
+ * Creates a node in a cluster of eight that received an ack at 600 ms, and a probe that it started
+ * at 500 ms.
+ */
 function prober(
   unheard: RowNumber[] = [],
   more: Partial<Probe> = {},
@@ -37,14 +43,14 @@ function state({ members }: Gossip): string {
   return members.state(PROBED)
 }
 
-describe('a probe that failed', () => {
-  test('costs the health of the prober a point for each relay that owes an answer', () => {
+describe('a failed probe', () => {
+  test('worsens local health by one for each relay that sent no nack', () => {
     const { gossip, probe } = prober([2, 3])
     gossip.detector.failed(probe, 1000)
     expect(gossip.health.score).toBe(2)
   })
 
-  test('costs nothing for a relay that was found dead meanwhile', () => {
+  test('does not count relays that have since gone down or left', () => {
     const { gossip, probe } = prober([2, 3])
     gossip.members.set(2, 'down', 0, 900)
     gossip.members.set(3, 'left', 0, 900)
@@ -52,14 +58,14 @@ describe('a probe that failed', () => {
     expect([gossip.health.score, state(gossip)]).toEqual([0, 'suspect'])
   })
 
-  test('costs nothing where nobody listens, and accuses at once even one that distrusts itself', () => {
+  test('with a refused connection suspects the target at once, even with degraded local health', () => {
     const { gossip, probe } = prober([2, 3], { refused: true })
     gossip.health.worsen(3)
     gossip.detector.failed(probe, 1000)
     expect([gossip.health.score, state(gossip)]).toEqual([3, 'suspect'])
   })
 
-  test('must be followed by a second one of an accuser that distrusts itself', () => {
+  test('needs a second failure before suspicion if local health is degraded', () => {
     const { gossip, probe } = prober([2])
     gossip.detector.failed(probe, 1000)
     expect([gossip.prober.size, state(gossip)]).toEqual([1, 'alive'])
@@ -68,10 +74,10 @@ describe('a probe that failed', () => {
   })
 })
 
-describe('a silence that phi finds improbable', () => {
+describe('phi above the threshold', () => {
   const LONG = 60_000
 
-  /** A node whose edges were chosen, and have been silent for a minute; a subject of its. */
+  /** Creates a node whose monitored peers never respond, and returns one of those peers. */
   function listener(settings: Partial<GossipSettings> = {}): {
     gossip: Gossip
     subject: RowNumber
@@ -82,7 +88,7 @@ describe('a silence that phi finds improbable', () => {
     return { gossip, subject }
   }
 
-  test('accuses, once', () => {
+  test('suspects the peer once', () => {
     const { gossip, subject } = listener()
     gossip.isolation.proved(LONG)
     gossip.detector.silent(LONG)
@@ -91,7 +97,7 @@ describe('a silence that phi finds improbable', () => {
     expect(gossip.suspicions.accusers(subject)).toEqual([{ by: node(0).tag, phi: PHI_MAX }])
   })
 
-  test('confirms what another suspects', () => {
+  test("confirms another node's suspicion", () => {
     const { gossip, subject } = listener()
     const about = gossip.members.tag(subject)
     const accusers = [{ by: node(9).tag, phi: 9 }]
@@ -105,13 +111,13 @@ describe('a silence that phi finds improbable', () => {
     ])
   })
 
-  test('says nothing while nobody at all has answered since the answer was due', () => {
+  test('is ignored if no member has responded since the ack was due', () => {
     const { gossip, subject } = listener({ isolationCap: 2 * LONG })
     gossip.detector.silent(LONG)
     expect(gossip.members.state(subject)).toBe('alive')
   })
 
-  test('says nothing where that job is switched off', () => {
+  test('is ignored if phiAccuses is off', () => {
     const { gossip, subject } = listener({ phiAccuses: false })
     gossip.isolation.proved(LONG)
     gossip.detector.silent(LONG)
@@ -119,15 +125,15 @@ describe('a silence that phi finds improbable', () => {
   })
 })
 
-describe('a probe that another instance answered', () => {
-  test('accuses at once, however the prober fares', () => {
+describe('a probe answered by a different instance', () => {
+  test('suspects the target at once, even with degraded local health', () => {
     const { gossip, probe } = prober([2, 3])
     gossip.health.worsen(3)
     gossip.detector.displaced(probe, 700)
     expect([gossip.health.score, state(gossip)]).toEqual([3, 'suspect'])
   })
 
-  test('says nothing of the next generation', () => {
+  test("does not affect the target's next generation", () => {
     const { gossip, probe } = prober()
     gossip.roster.admit(node(PROBED, { generation: 2000 }), 0, 650)
     gossip.detector.displaced(probe, 700)
@@ -135,7 +141,7 @@ describe('a probe that another instance answered', () => {
   })
 })
 
-test('a ping that was to verify a verdict says nothing once its subject is forgotten', () => {
+test('verifying a down rumor has no effect once the member has been forgotten', () => {
   const { gossip } = prober()
   const { tag } = node(PROBED)
   const down = { state: 'down', incarnation: 0, accusers: [] } as const
@@ -148,7 +154,7 @@ test('a ping that was to verify a verdict says nothing once its subject is forgo
   expect(gossip.members.has(PROBED)).toBe(false)
 })
 
-test('who gets the row of one that is forgotten has no round trips yet', () => {
+test("a member that reuses a forgotten member's index inherits no round-trip times", () => {
   const { gossip } = prober()
   gossip.trips.measured(PROBED, 300)
   gossip.detector.bury(PROBED, 'left', 800)
@@ -157,19 +163,19 @@ test('who gets the row of one that is forgotten has no round trips yet', () => {
   expect(gossip.trips.of(PROBED)).toBe(null)
 })
 
-/** The disk has all that was to be stored. */
+/** Reports every requested disk write as successful. */
 function storeAll(gossip: Gossip, effects: readonly Effect<GossipEvent>[], now: Millis): void {
   for (const effect of effects)
     if (effect.kind === 'persist') gossip.stored(effect.ticket, true, now)
 }
 
-test('no verdict is believed for a silence in which this node itself began anew', () => {
+test('a down rumor is not confirmed by silence while the local node was restarting its generation', () => {
   const { gossip } = prober()
   storeAll(gossip, gossip.command({ kind: 'start' }, 0), 0)
   const accusers = [{ by: node(3).tag, phi: 9 }]
   const { tag } = node(PROBED)
   gossip.detector.hear({ kind: 'claim', about: tag, state: 'down', incarnation: 0, accusers }, 10)
-  // Until its new generation is stored it hears nobody.
+  // The node ignores all messages until its new generation is persisted.
   const effects = gossip.command({ kind: 'rejoin' }, 20)
   storeAll(gossip, effects, 5000)
   gossip.wake(5001)
@@ -178,7 +184,7 @@ test('no verdict is believed for a silence in which this node itself began anew'
   expect(state(gossip)).toBe('down')
 })
 
-test('a member held down is asked again after another one has answered at its address', () => {
+test('a down member can be pinged again after a different node responded at its address', () => {
   const { gossip } = prober()
   storeAll(gossip, gossip.command({ kind: 'start' }, 0), 0)
   gossip.members.set(PROBED, 'down', 0, 0)

@@ -1,4 +1,4 @@
-/** Members to test with: identities told apart by a number, and tables filled with them. */
+/** Fixtures for gossip tests: numbered identities and member tables. */
 import { hostIdFromWords, identityOf, type Identity } from '../../src/gossip/identity.js'
 import { Clocks } from '../../src/gossip/table/clocks.js'
 import { WallTime } from '../../src/gossip/table/wall-time.js'
@@ -8,7 +8,7 @@ import type { GossipEvent } from '../../src/gossip/event.js'
 
 type Attributes = Partial<Omit<Identity, 'tag' | 'hostId'>>
 
-/** The node of a number, `n7` at 10.0.0.7 for 7; the same number is the same host id. */
+/** Returns a deterministic identity. For example, number 7 is `n7` at 10.0.0.7. */
 export function node(number: number, attributes: Attributes = {}): Identity {
   return identityOf({
     hostId: hostIdFromWords(0x10000000 + number, 1, 2, 3),
@@ -23,7 +23,10 @@ export function node(number: number, attributes: Attributes = {}): Identity {
   })
 }
 
-/** A table of that many live nodes; row i is `node(i)`, row 0 the node itself. */
+/**
+ * Creates a table of `count` alive members. Index i holds identity number i; index 0 is the local
+ * node.
+ */
 export function tableOf(count: number): Members {
   const members = new Members()
   for (let i = 0; i < count; i++) {
@@ -32,12 +35,12 @@ export function tableOf(count: number): Members {
   return members
 }
 
-/** Clocks that nobody has heard of, with the own one at so many epoch milliseconds. */
+/** Creates a cluster clock with no peer samples. `wall` is the local time in epoch milliseconds. */
 export function clocksOf(outbox: Outbox, wall = 1_800_000_000_000): Clocks {
   return new Clocks(new WallTime(wall, 0), outbox)
 }
 
-/** The events put into an outbox since it was last drained, in order. */
+/** Drains the outbox and returns its events in order. */
 export function eventsOf(outbox: Outbox): GossipEvent[] {
   return outbox.drain().flatMap((effect) => (effect.kind === 'event' ? [effect.event] : []))
 }

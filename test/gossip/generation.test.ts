@@ -1,6 +1,6 @@
 /**
- * Which generations can be: up to a year beyond what this node, or the median of all, takes for the
- * present.
+ * Tests the plausibility check for generations: at most a year ahead of the local clock, the local
+ * generation or the cluster median.
  */
 import { expect, test } from '@jest/globals'
 import { isPlausible } from '../../src/gossip/table/generation.js'
@@ -11,7 +11,7 @@ import { node } from './fixture.js'
 const YEAR = 366 * 86400
 const NOW = 1_800_000_000
 
-/** Counts how often a member is looked at. */
+/** A member table that counts identity lookups. */
 class CountedMembers extends Members {
   looks = 0
 
@@ -21,7 +21,7 @@ class CountedMembers extends Members {
   }
 }
 
-/** A node of one generation among others. */
+/** Creates a table with the given generations, the local node's first. */
 function among(own: number, ...others: number[]): CountedMembers {
   const members = new CountedMembers()
   for (const [number, generation] of [own, ...others].entries()) {
@@ -31,25 +31,25 @@ function among(own: number, ...others: number[]): CountedMembers {
 }
 
 test.each([
-  ['the own clock', NOW, among(1)],
-  ['the own generation, when the clock is behind it', 0, among(NOW)],
+  ['the local clock', NOW, among(1)],
+  ['the local generation, if the clock is behind it', 0, among(NOW)],
   ['the median of those accepted, when both are behind', 0, among(1, NOW, NOW, NOW, 5)],
-])('it is measured from %s', (_, clock, members) => {
+])('the one-year limit on generations is measured from %s', (_, clock, members) => {
   expect(isPlausible(1, members, clock * 1000)).toBe(true)
   expect(isPlausible(NOW + YEAR, members, clock * 1000)).toBe(true)
   expect(isPlausible(NOW + YEAR + 1, members, clock * 1000)).toBe(false)
 })
 
-test('a few wrong clocks among many move nothing', () => {
+test('a minority of generations far in the future does not raise the limit', () => {
   const members = among(NOW, NOW, NOW, NOW + YEAR, NOW + YEAR)
   expect(isPlausible(NOW + YEAR + 1, members, NOW * 1000)).toBe(false)
 })
 
-test('the fraction of a second counts for nothing', () => {
+test('fractions of a second do not raise the limit', () => {
   expect(isPlausible(NOW + YEAR + 1, among(1), NOW * 1000 + 999)).toBe(false)
 })
 
-test('the table is looked through once, however many are not believed', () => {
+test('rejecting many generations scans the member table only once', () => {
   const members = among(NOW, NOW, NOW)
   members.looks = 0
   for (let i = 1; i <= 1000; i++)

@@ -1,6 +1,6 @@
 /**
- * Local health (Lifeguard, section IV-A): a score within its bounds, told when it moves, that
- * stretches the right.
+ * Tests the local health score (Lifeguard, section IV-A): its bounds, its events and its timeout
+ * multipliers.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -9,8 +9,8 @@ import { Outbox } from '../../src/gossip/outbox.js'
 import { eventsOf } from './fixture.js'
 import { settingsFor } from '../../src/gossip/settings.js'
 
-describe('the score', () => {
-  test('stays between 0 and its maximum, and every move of it is told once', () => {
+describe('the local health score', () => {
+  test('stays between 0 and its maximum, and emits one event per change', () => {
     const step = fc.oneof(fc.constant(-1), fc.nat(3))
     fc.assert(
       fc.property(fc.array(step), fc.nat(8), (steps, max) => {
@@ -32,7 +32,7 @@ describe('the score', () => {
     )
   })
 
-  test('with a maximum of 0 is switched off', () => {
+  test('is disabled by a maximum of 0', () => {
     const health = new Health(settingsFor('lan', { healthMax: 0 }), new Outbox())
     health.worsen(5)
     expect([health.score, health.stretch, health.suspicionStretch(30)]).toEqual([0, 1, 1])
@@ -44,10 +44,13 @@ test.each([
   [1, 2, 1.25],
   [4, 5, 2],
   [8, 9, 3],
-])('a score of %d stretches probes %d-fold and suspicions %d-fold', (score, probes, suspicions) => {
-  const health = new Health(settingsFor('lan'), new Outbox())
-  health.worsen(score)
-  expect(health.stretch).toBe(probes)
-  expect(health.suspicionStretch(5)).toBe(suspicions)
-  for (const present of [1, 2, 3, 4]) expect(health.suspicionStretch(present)).toBe(1)
-})
+])(
+  'a score of %d multiplies probe timeouts by %d and suspicion timeouts by %d',
+  (score, probes, suspicions) => {
+    const health = new Health(settingsFor('lan'), new Outbox())
+    health.worsen(score)
+    expect(health.stretch).toBe(probes)
+    expect(health.suspicionStretch(5)).toBe(suspicions)
+    for (const present of [1, 2, 3, 4]) expect(health.suspicionStretch(present)).toBe(1)
+  },
+)

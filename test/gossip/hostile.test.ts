@@ -1,7 +1,7 @@
 /**
- * A running node is told anything that the wire can carry, by known and unknown senders, true and
- * false, of its own members and of strangers, by datagram and stream. Whatever it is told, it
- * answers, keeps its books and never throws. RUNS in the environment says how many runs.
+ * Fuzzes a running node with arbitrary well-formed messages, from and about known and unknown
+ * members. The node must never throw and must keep a consistent view. The RUNS environment variable
+ * sets the number of runs.
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -21,7 +21,10 @@ import { node } from './fixture.js'
 const WALL = 1_700_000_000_000
 const GENERATION = WALL / 1000
 
-/** Who is spoken of: the node itself, eight others, one of them in two generations, and nobody. */
+/**
+ * The subjects of the rumors: the local node, eight peers (one in two generations), and an all-zero
+ * host ID.
+ */
 const nobody = identityOf({
   ...node(9),
   hostId: hostIdFromWords(0, 0, 0, 0),
@@ -36,7 +39,7 @@ const known: Identity[] = [
 const someone = fc.constantFrom(...known)
 const tagOfSomeone = someone.map(({ tag }) => tag)
 
-/** Turns what is said of anybody into what is said of somebody known. */
+/** Rewrites a random rumor so that it concerns a known identity. */
 function aim(rumor: Rumor, about: Identity): Rumor {
   if (rumor.kind === 'introduction') return { ...rumor, identity: about }
   if (rumor.kind !== 'claim') return { ...rumor, about: about.tag }
@@ -84,7 +87,7 @@ class Witness {
     this.perform(this.gossip.command({ kind: 'start' }, 0))
   }
 
-  /** The disk answers at once. */
+  /** Completes disk writes immediately and ignores other effects. */
   perform(effects: readonly Effect<GossipEvent>[]): void {
     for (const effect of effects) {
       if (effect.kind === 'persist') this.perform(this.gossip.stored(effect.ticket, true, this.now))
@@ -100,7 +103,7 @@ class Witness {
   }
 }
 
-test('anything may be said to it, in any order, and it goes on', () => {
+test('a node survives any sequence of well-formed messages with a consistent view', () => {
   fc.assert(
     fc.property(fc.nat(), fc.array(happening, { maxLength: 30 }), (seed, happenings) => {
       const witness = new Witness(seed)

@@ -1,6 +1,4 @@
-/**
- * Host ids and tags: the written form, the words of the wire, and tags that tell instances apart.
- */
+/** Tests host IDs (text form and 32-bit words) and the instance IDs derived from them. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
@@ -17,7 +15,7 @@ const word = fc.nat(0xffffffff)
 const words = fc.tuple(word, word, word, word)
 
 describe('a host id', () => {
-  test('is four words, written like a UUID, and comes back', () => {
+  test('is formatted like a UUID and round-trips through four 32-bit words', () => {
     expect(hostIdFromWords(1, 0x2000a, 0xffffffff, 0)).toBe('00000001-0002-000a-ffff-ffff00000000')
     fc.assert(
       fc.property(words, (parts) => {
@@ -34,13 +32,13 @@ describe('a host id', () => {
     ['00000001-0002-000A-ffff-ffff00000000'],
     ['000000010002000affffffff00000000'],
     [' 00000001-0002-000a-ffff-ffff00000000'],
-  ])('%j is none', (text) => {
+  ])('%j is invalid', (text) => {
     expect(isHostId(text)).toBe(false)
   })
 })
 
-describe('a tag', () => {
-  test('is an integer of 48 bits, the same for the same instance for ever', () => {
+describe('an instance ID', () => {
+  test('is a 48-bit integer with a fixed value for each host ID and generation', () => {
     expect(node(1).tag).toBe(9131996778469)
     expect(tagOf(hostIdFromWords(1, 2, 3, 4), 0)).toBe(79697964870496)
     fc.assert(
@@ -51,7 +49,7 @@ describe('a tag', () => {
     )
   })
 
-  test('is never that of nobody, not even of the host id that is all zeros', () => {
+  test('is never the reserved value, even for an all-zero host ID', () => {
     expect(tagOf(hostIdFromWords(0, 0, 0, 0), 0)).not.toBe(NOBODY)
   })
 
@@ -66,7 +64,7 @@ describe('a tag', () => {
     expect(tags.size).toBe(200 * 22)
   })
 
-  test('belongs to the instance, not to its name or address', () => {
+  test("does not depend on the node's name or address", () => {
     const moved = { ...node(1), name: 'other', address: '10.9.9.9:1' }
     expect(identityOf(moved).tag).toBe(node(1).tag)
   })

@@ -1,4 +1,4 @@
-/** What is read by its bytes at once is what is read word by word. */
+/** Tests that the decode cache returns the same values as decoding field by field. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Reader, Writer } from '../../src/base/bytes.js'
@@ -20,10 +20,10 @@ function written({ mark, text }: Read): Uint8Array {
   return out.take()
 }
 
-/** Few marks, so that different values meet under one. */
+/** Few distinct leading words, so that different values collide in the cache. */
 const value = fc.record({ mark: fc.nat(2), text: fc.string({ maxLength: 3 }) })
 
-test('whatever was kept before, the same bytes read the same', () => {
+test('a cached decode equals a plain decode, whatever was cached before', () => {
   fc.assert(
     fc.property(fc.array(value), value, fc.uint8Array({ maxLength: 4 }), (before, one, rest) => {
       const imprints = new Imprints(read, 0)
@@ -36,7 +36,7 @@ test('whatever was kept before, the same bytes read the same', () => {
   )
 })
 
-test('who reads what was kept gets the very value, and it outlives the bytes it was kept from', () => {
+test('a cache hit returns the same object, even after the source buffer is overwritten', () => {
   const imprints = new Imprints(read, 0)
   const bytes = written({ mark: 7, text: 'a' })
   const kept = imprints.keep(bytes)
@@ -46,7 +46,7 @@ test('who reads what was kept gets the very value, and it outlives the bytes it 
   expect(imprints.keep(written({ mark: 7, text: 'a' }))).toBe(kept)
 })
 
-test('what cannot be read back, is cut short or long is not kept', () => {
+test('undecodable, truncated or overlong input is not cached', () => {
   const imprints = new Imprints(read, 0)
   const whole = written({ mark: 7, text: 'abc' })
   expect(imprints.keep(written({ mark: 7, text: 'much too long' }))).toBeUndefined()

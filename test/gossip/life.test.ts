@@ -1,7 +1,7 @@
 /**
- * One's own life, step by step: nothing is said before the generation is stored, what others say
- * too soon is refuted, leaving and draining end it, and whoever was said to have left begins again
- * with a higher generation.
+ * Tests the lifecycle of the local member: it stays silent until its generation is persisted,
+ * refutes suspicions, ends by leaving or draining, and starts a new generation if peers believe
+ * that it left.
  */
 import { describe, expect, test } from '@jest/globals'
 import { EvidenceLog } from '../../src/gossip/table/evidence.js'
@@ -26,7 +26,7 @@ interface Lived {
   readonly members: Members
   readonly health: Health
   readonly rumors: Rumors
-  /** What was done since the last look: tickets by key, and events. */
+  /** Returns the write IDs (by key) and the events since the last call. */
   readonly look: () => { tickets: Map<string, number>; events: GossipEvent[] }
 }
 
@@ -66,8 +66,8 @@ function introduction(identity: Identity, state: MemberState = 'alive'): MemberI
 
 const kinds = (events: readonly GossipEvent[]): string[] => events.map(({ kind }) => kind)
 
-describe('a start', () => {
-  test('stores who it is and its generation, and speaks once both are stored', () => {
+describe('a starting node', () => {
+  test('persists its identity and generation, and gossips only once both are stored', () => {
     const { life, rumors, look } = born()
     life.start(0)
     const { tickets, events } = look()
@@ -85,7 +85,7 @@ describe('a start', () => {
     ])
   })
 
-  test('that cannot be stored is silent for good', () => {
+  test('fails permanently if either write fails', () => {
     for (const failing of [0, 1]) {
       const { life, look } = born()
       life.start(0)
@@ -98,7 +98,7 @@ describe('a start', () => {
     }
   })
 
-  test('hears nothing before it speaks', () => {
+  test('ignores updates about itself until it is running', () => {
     const { life, look } = born()
     expect(life.hear(claim('suspect', 0), 0)).toBe(false)
     expect(life.hear(claim('left', 0), 0)).toBe(false)
@@ -106,22 +106,25 @@ describe('a start', () => {
   })
 })
 
-describe('what others say of it', () => {
-  test.each(['suspect', 'down'] as const)('%s is refuted by a higher incarnation', (state) => {
-    const { life, members, health } = running()
-    expect(life.hear(claim(state, 4), 10)).toBe(true)
-    expect([members.state(SELF), members.incarnation(SELF)]).toEqual(['alive', 5])
-    expect(health.score).toBe(1)
-  })
+describe('an update about the local node', () => {
+  test.each(['suspect', 'down'] as const)(
+    'with state %s is refuted with a higher incarnation',
+    (state) => {
+      const { life, members, health } = running()
+      expect(life.hear(claim(state, 4), 10)).toBe(true)
+      expect([members.state(SELF), members.incarnation(SELF)]).toEqual(['alive', 5])
+      expect(health.score).toBe(1)
+    },
+  )
 
-  test('long ago is answered, but costs nothing more', () => {
+  test('that was already refuted gets a reply but does not worsen local health again', () => {
     const { life, members, health } = running()
     life.hear(claim('suspect', 4), 10)
     expect(life.hear(claim('suspect', 4), 11)).toBe(true)
     expect([members.incarnation(SELF), health.score]).toEqual([5, 1])
   })
 
-  test('alive and further on than it is, is taken over without a word', () => {
+  test('with state alive and a higher incarnation is adopted silently', () => {
     const { life, members } = running()
     expect(life.hear(claim('alive', 7), 10)).toBe(false)
     expect(members.incarnation(SELF)).toBe(7)
@@ -129,7 +132,7 @@ describe('what others say of it', () => {
     expect(members.incarnation(SELF)).toBe(7)
   })
 
-  test('with an incarnation near the limit makes it begin again instead of wrapping', () => {
+  test('with an incarnation near the limit starts a new generation instead of wrapping', () => {
     const { life, members, look } = running()
     life.hear(claim('suspect', NUMBER_LIMIT - 1), 10)
     expect(life.phase).toBe('starting')
@@ -137,7 +140,7 @@ describe('what others say of it', () => {
     expect([life.running, members.incarnation(SELF)]).toEqual([true, 0])
   })
 
-  test.each(['removed', 'replaced'] as const)('%s ends it for good', (as) => {
+  test.each(['removed', 'replaced'] as const)('with state %s stops the node permanently', (as) => {
     const { life, look } = running()
     expect(life.hear(claim(as, 0), 10)).toBe(false)
     life.hear(claim(as, 0), 11)
@@ -148,7 +151,7 @@ describe('what others say of it', () => {
 })
 
 describe('a new generation', () => {
-  test('follows the word that it left, is stored before it speaks, and keeps the facts', () => {
+  test('starts on a rumor that the node left, is persisted before use, and keeps the metadata', () => {
     const { life, members, look } = running()
     members.setFacts(SELF, [{ key: 'a', version: 3, value: null }], 3)
     expect(life.hear(claim('left', 0), 10_000)).toBe(false)
@@ -164,7 +167,7 @@ describe('a new generation', () => {
     ])
   })
 
-  test('is higher than the former one though the clock stood still or went back', () => {
+  test('exceeds the previous one even if the clock has not advanced', () => {
     const { life, members, look } = running()
     for (const expected of [5000, 5001, 5002]) {
       life.reborn(0)
@@ -174,8 +177,8 @@ describe('a new generation', () => {
   })
 })
 
-describe('another with the same host id', () => {
-  test('and a higher generation is a conflict, and this one stops', () => {
+describe('an instance with the local host ID', () => {
+  test('and a higher generation is a conflict that stops the local node', () => {
     const { life, look } = running()
     const other = node(0, { generation: 2000, address: '10.7.7.7:1' })
     life.meet(introduction(other), 10)
@@ -185,7 +188,7 @@ describe('another with the same host id', () => {
     ])
   })
 
-  test('and the same generation elsewhere: the lower address begins again, the other stops', () => {
+  test('and the same generation: the lower address starts a new generation and the higher one stops', () => {
     const [low, high] = [running(), running()]
     low.life.meet(introduction(node(0, { address: '10.7.7.7:1' })), 10)
     expect(low.life.phase).toBe('starting')
@@ -193,13 +196,13 @@ describe('another with the same host id', () => {
     expect([high.life.phase, kinds(high.look().events)]).toEqual(['failed', ['identity.conflict']])
   })
 
-  test('and a lower generation is its own past', () => {
+  test('and a lower generation is ignored', () => {
     const { life, look } = running()
     life.meet(introduction(node(0, { generation: 999 }), 'down'), 10)
     expect([life.running, look().events]).toEqual([true, []])
   })
 
-  test('that is itself, told by others, is refuted or not like any claim', () => {
+  test('that is the local instance itself is refuted only if reported down', () => {
     const { life, members } = running()
     expect(life.meet(introduction(node(0), 'down'), 10)).toBe(true)
     expect(members.incarnation(SELF)).toBe(1)
@@ -207,11 +210,11 @@ describe('another with the same host id', () => {
   })
 })
 
-describe('the end', () => {
+describe('a graceful shutdown', () => {
   test.each([
     ['left', false],
     ['down', true],
-  ] as const)('by %s is announced, and told when it is over', (state, drained) => {
+  ] as const)('as %s is announced once, and emits self.left on completion', (state, drained) => {
     const { life, members, look } = running()
     expect(life.end(state, 10)).toBe(true)
     expect([life.phase, members.state(SELF)]).toEqual(['ending', state])
@@ -221,12 +224,12 @@ describe('the end', () => {
     expect(look().events).toEqual([{ kind: 'self.left', drained }])
   })
 
-  test('is none before there was a life', () => {
+  test('is rejected if the node has not started', () => {
     expect(born().life.end('left', 0)).toBe(false)
   })
 })
 
-test('that it surely runs is stored every ten minutes', () => {
+test('a running node persists its last-seen time every ten minutes', () => {
   const { life, look } = running()
   const times: number[] = []
   for (let i = 0; i < 3; i++) {

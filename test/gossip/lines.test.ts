@@ -1,4 +1,4 @@
-/** When lines are opened, used and opened anew. */
+/** Tests when liveness connections are opened, kept alive and reopened. */
 import { expect, test } from '@jest/globals'
 import { HELD } from '../../src/base/machine.js'
 import { Lines, type Subject } from '../../src/gossip/probes/lines.js'
@@ -12,7 +12,7 @@ function lines(): { lines: Lines; subjects: Subject[]; at: (row: RowNumber) => s
   return { lines: new Lines(members), subjects, at: (row) => members.identity(row).address }
 }
 
-test('a line is opened once its subject has been one for a second', () => {
+test('a liveness connection opens one second after a peer becomes monitored', () => {
   const { lines: held, subjects } = lines()
   held.follow(subjects, 500)
   expect(held.take(1499)).toEqual([])
@@ -21,7 +21,7 @@ test('a line is opened once its subject has been one for a second', () => {
   expect(held.take(1500)).toEqual([])
 })
 
-test('whoever stays a subject keeps his line', () => {
+test('a peer that stays monitored keeps its connection', () => {
   const { lines: held, subjects } = lines()
   held.follow(subjects, 0)
   held.take(1000)
@@ -30,7 +30,7 @@ test('whoever stays a subject keeps his line', () => {
   expect(held.take(4000)).toEqual([])
 })
 
-test('a line is used twice in the time that it may be quiet', () => {
+test('a keepalive is sent twice per idle timeout', () => {
   const { lines: held, subjects } = lines()
   held.follow(subjects, 0)
   let uses = 0
@@ -38,7 +38,7 @@ test('a line is used twice in the time that it may be quiet', () => {
   expect(uses / 2).toBe(3)
 })
 
-test('one that never lasts is opened ever more seldom, one that did as soon as at first', () => {
+test('reconnects back off exponentially, and the delay resets after a long-lived connection', () => {
   const { lines: held, subjects, at } = lines()
   held.follow(subjects.slice(0, 1), 0)
   const waits: number[] = []
@@ -55,14 +55,14 @@ test('one that never lasts is opened ever more seldom, one that did as soon as a
   expect(held.wakeAt).toBe(1e9 + 30_000)
 })
 
-test('the end of another stream is no end of a line', () => {
+test('a closed stream to an unmonitored peer is ignored', () => {
   const { lines: held, subjects, at } = lines()
   held.follow(subjects, 0)
   expect(held.broken(at(3), 0)).toBe(-1)
   expect(held.wakeAt).toBe(1000)
 })
 
-test('the late news of the end of an earlier instance is no end of the next one', () => {
+test('a close event that arrives before the connection was opened is ignored', () => {
   const { lines: held, subjects, at } = lines()
   held.follow(subjects, 0)
   expect(held.broken(at(1), 300)).toBe(-1)

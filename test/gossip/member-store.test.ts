@@ -1,6 +1,6 @@
 /**
- * What the disk holds of the others: a write counts once it is answered, is given again where it
- * was refused or never answered, and a tombstone on its way is no acknowledgement. Virtual time.
+ * Tests persistence of peers in virtual time. Failed or unanswered writes are retried, and a
+ * tombstone is not acknowledged until it is on disk.
  */
 import { describe, expect, test } from '@jest/globals'
 import { NEVER } from '../../src/base/machine.js'
@@ -13,7 +13,7 @@ import { node } from './fixture.js'
 
 interface Written {
   readonly store: MemberStore
-  /** Tickets given out and events told since the last look. */
+  /** Returns the write IDs and events since the last call. */
   readonly look: () => { tickets: number[]; events: GossipEvent[] }
 }
 
@@ -33,7 +33,10 @@ function member(number: number, state: MemberState): KnownMember {
   return { identity: node(number), state, incarnation: 0 }
 }
 
-/** Answers every write as it is due, until a time. @returns when each was given */
+/**
+ * Runs until `end`, completing each write with the result of `ok`.
+ * @returns the time of each write
+ */
 function givenUntil({ store, look }: Written, end: number, ok: (now: number) => boolean): number[] {
   const given: number[] = []
   for (let now = 0; now <= end; now = store.wakeAt) {
@@ -47,16 +50,19 @@ function givenUntil({ store, look }: Written, end: number, ok: (now: number) => 
 }
 
 describe('a tombstone', () => {
-  test.each(['left', 'removed', 'replaced'] as const)('(%s) is settled once stored', (state) => {
-    const { store, look } = written()
-    expect(store.settled).toBe(true)
-    store.remember(member(1, state), 0, 0)
-    expect(store.settled).toBe(false)
-    for (const ticket of look().tickets) store.stored(ticket, true, 1)
-    expect([store.settled, store.size, store.wakeAt]).toEqual([true, 0, NEVER])
-  })
+  test.each(['left', 'removed', 'replaced'] as const)(
+    '(%s) counts as durable only once its write completes',
+    (state) => {
+      const { store, look } = written()
+      expect(store.settled).toBe(true)
+      store.remember(member(1, state), 0, 0)
+      expect(store.settled).toBe(false)
+      for (const ticket of look().tickets) store.stored(ticket, true, 1)
+      expect([store.settled, store.size, store.wakeAt]).toEqual([true, 0, NEVER])
+    },
+  )
 
-  test('counts by its last write alone', () => {
+  test('is not made durable by an earlier write for the same member', () => {
     const { store, look } = written()
     store.remember(member(1, 'alive'), 0, 0)
     store.remember(member(1, 'left'), 0, 0)
@@ -67,7 +73,7 @@ describe('a tombstone', () => {
     expect(store.settled).toBe(true)
   })
 
-  test('is none any more when its host came back', () => {
+  test('no longer needs to be durable once its host has rejoined', () => {
     const { store, look } = written()
     store.remember(member(1, 'left'), 0, 0)
     store.remember(member(1, 'alive'), 0, 5)
@@ -79,14 +85,17 @@ describe('a tombstone', () => {
   })
 })
 
-test.each(['alive', 'suspect', 'down'] as const)('(%s) owes nobody an acknowledgement', (state) => {
-  const { store } = written()
-  store.remember(member(1, state), 0, 0)
-  expect([store.settled, store.size]).toEqual([true, 1])
-})
+test.each(['alive', 'suspect', 'down'] as const)(
+  'a pending write of a member that is %s does not delay acknowledgements',
+  (state) => {
+    const { store } = written()
+    store.remember(member(1, state), 0, 0)
+    expect([store.settled, store.size]).toEqual([true, 1])
+  },
+)
 
-describe('a write', () => {
-  test('that is refused is given again, ever later up to a minute, until it is taken', () => {
+describe('a member write', () => {
+  test('that fails is retried with exponential backoff up to one minute', () => {
     const it = written()
     it.store.remember(member(1, 'left'), 0, 0)
     const given = givenUntil(it, 400_000, (now) => now > 200_000)
@@ -95,7 +104,7 @@ describe('a write', () => {
     expect([it.store.settled, it.store.wakeAt]).toEqual([true, NEVER])
   })
 
-  test('that is never answered is given again', () => {
+  test('that never completes is retried after ten seconds', () => {
     const { store, look } = written()
     store.forget(node(1).hostId, 0)
     look()
@@ -105,7 +114,7 @@ describe('a write', () => {
     expect(look().tickets).toHaveLength(1)
   })
 
-  test('that is refused is told once, until one succeeds', () => {
+  test('that fails emits store.failed only once until a write succeeds', () => {
     const { store, look } = written()
     const refuse = (number: number, ok = false) => {
       store.remember(member(number, 'alive'), 0, 0)

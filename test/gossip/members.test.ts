@@ -1,7 +1,6 @@
 /**
- * The member table against the dumb way: after any operations its sums, counts and indexes are what
- * a recount from scratch gives, and tables of the same content compare equal however they came to
- * it.
+ * Checks the member table against a naive model. After any operations its digests, counts and
+ * indexes equal a full recomputation, and tables with equal content have equal digests.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -56,7 +55,7 @@ function rowsOf(members: Members): RowNumber[] {
   return Array.from({ length: members.end }, (_, row) => row).filter((row) => members.has(row))
 }
 
-/** A row's hash as the comparison defines it. */
+/** Reference implementation of a member's contribution to the digest. */
 function hashOf(members: Members, row: RowNumber): number {
   if (members.isRetired(row)) return 0
   const { tag } = members.identity(row)
@@ -76,7 +75,7 @@ function recount(members: Members, fold: number): number[] {
 
 const sum = (list: readonly number[]): number => list.reduce((all, one) => (all + one) >>> 0, 0)
 
-test('after any operations every sum, count and index is what a recount gives', () => {
+test('after any operations, all digests, counts and indexes match a recomputation', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const members = new Members()
@@ -102,7 +101,7 @@ test('after any operations every sum, count and index is what a recount gives', 
   )
 })
 
-test('tables of the same members have the same digest and folds, whatever the order', () => {
+test('tables with the same members have the same digest and buckets, in any insertion order', () => {
   const order = fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], { minLength: 10 })
   fc.assert(
     fc.property(order, (numbers) => {
@@ -117,8 +116,8 @@ test('tables of the same members have the same digest and folds, whatever the or
   )
 })
 
-describe('a comparison', () => {
-  test('takes a suspect for alive, and sees every other difference', () => {
+describe('the table digest', () => {
+  test('treats suspect as alive, and reflects every other difference', () => {
     const digests = new Set<number>()
     const look = (change: (members: Members) => void): number => {
       const members = tableOf(3)
@@ -141,7 +140,7 @@ describe('a comparison', () => {
     expect(digests.size).toBe(9)
   })
 
-  test('does not see the incarnation or the facts of those gone', () => {
+  test('ignores the incarnation and metadata of departed members', () => {
     const [one, other] = [tableOf(3), tableOf(3)]
     one.setFacts(2, [], 7)
     one.set(2, 'left', 5, 0)
@@ -149,7 +148,7 @@ describe('a comparison', () => {
     expect(one.digest).toBe(other.digest)
   })
 
-  test('leaves out a retired tombstone: who dropped it and who did not look alike', () => {
+  test('excludes a retired tombstone, so it is equal whether or not the tombstone was dropped', () => {
     const [kept, dropped] = [tableOf(3), tableOf(3)]
     for (const members of [kept, dropped]) members.set(2, 'left', 0, 0)
     kept.retire(2)
@@ -160,8 +159,8 @@ describe('a comparison', () => {
   })
 })
 
-describe('a row', () => {
-  test('that was dropped is used again, with nothing of its former member', () => {
+describe('a member slot', () => {
+  test('is reused after a drop, with no state from the previous member', () => {
     const members = tableOf(4)
     members.set(2, 'left', 3, 9)
     members.setFacts(2, [{ key: 'a', version: 1, value: null }], 1)
@@ -174,14 +173,14 @@ describe('a row', () => {
     expect([members.since(2), members.rowOfHost(node(2).hostId)]).toEqual([11, NO_ROW])
   })
 
-  test('is dropped only as a tombstone', () => {
+  test('can be dropped only if it is a tombstone', () => {
     const members = tableOf(2)
     expect(() => members.drop(1)).toThrow('only tombstones')
     members.set(1, 'down', 0, 0)
     expect(() => members.drop(1)).toThrow('only tombstones')
   })
 
-  test('is renewed only by its own host id, and then has no facts', () => {
+  test('accepts a new generation only for the same host ID, and clears its metadata', () => {
     const members = tableOf(2)
     members.setFacts(1, [{ key: 'a', version: 4, value: null }], 4)
     const identity = node(1, { generation: 1001 })
@@ -192,7 +191,7 @@ describe('a row', () => {
     expect(() => members.renew(SELF, next, 5)).toThrow('same host id')
   })
 
-  test('remembers since when it stands as it does, and what may correct that', () => {
+  test('records the time of its last state change, which can be backdated', () => {
     const members = tableOf(2)
     members.set(1, 'alive', 3, 10)
     expect(members.since(1)).toBe(0)
@@ -203,10 +202,10 @@ describe('a row', () => {
   })
 })
 
-test('what a member agreed to is named by a revision that any later change passes', () => {
+test("a peer's acknowledged revision falls behind after any change to the digest", () => {
   const members = tableOf(4)
   members.agree(1)
-  expect(members.agreed(1)).toBe(-1) // nobody left, so nobody asks
+  expect(members.agreed(1)).toBe(-1) // not tracked without tombstones
   members.set(3, 'left', 0, 0)
   members.agree(1)
   expect(members.agreed(1)).toBe(members.revision)
@@ -216,7 +215,7 @@ test('what a member agreed to is named by a revision that any later change passe
   expect(members.agreed(1)).toBeLessThan(members.revision)
 })
 
-test('changes are kept once they are asked for, each with the state before and after it', () => {
+test("once enabled, the change log records each member's state before and after", () => {
   const members = tableOf(2)
   members.set(1, 'suspect', 0, 1)
   expect(members.takeChanges()).toEqual([])
@@ -240,7 +239,7 @@ function stoodOf(members: Members, row: RowNumber) {
   return { ...members.member(row), version: members.version(row) }
 }
 
-test('numbers beyond 32 bits are kept as they are, and do not outlive their row', () => {
+test('incarnations and versions above 32 bits are exact, and are cleared when the slot is reused', () => {
   const members = tableOf(3)
   for (const large of [2 ** 32 - 2, 2 ** 32 - 1, 2 ** 32, 2 ** 48 - 1]) {
     members.set(1, 'alive', large, 0)
@@ -254,12 +253,12 @@ test('numbers beyond 32 bits are kept as they are, and do not outlive their row'
   expect([row, members.incarnation(row), members.version(row)]).toEqual([1, 0, 0])
 })
 
-test('a copy is the same table, with its own node first', () => {
+test('a copied table has the same content, with its local node at index 0', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const original = tableOf(5)
       for (const one of steps) perform(original, one)
-      fc.pre(original.has(SELF)) // nobody drops himself
+      fc.pre(original.has(SELF)) // a node never drops itself
       const own = rowsOf(original).at(-1) ?? SELF
       const copy = new Members()
       copy.add(original.member(own), 0)
@@ -282,7 +281,7 @@ test('a copy is the same table, with its own node first', () => {
   )
 })
 
-test('what is written into a copy, or into its original, does not show in the other', () => {
+test('a copied table and its original can be modified independently', () => {
   const some = fc.array(step, { maxLength: 20 })
   fc.assert(
     fc.property(some, some, some, (before, inOne, inOther) => {
@@ -301,7 +300,7 @@ test('what is written into a copy, or into its original, does not show in the ot
   )
 })
 
-/** As a node in its first row takes it over. */
+/** Copies a table for the same local node. */
 function copied(original: Members): Members {
   const copy = new Members()
   copy.add(original.member(SELF), 0)

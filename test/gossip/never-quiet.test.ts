@@ -1,10 +1,17 @@
-/** Anti-entropy waits for quiet, which a large cluster may never have. */
+/**
+ * Anti-entropy normally waits until the member table stops changing. These tests cover large
+ * clusters, in which that may never happen.
+ */
 import { expect, jest, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { known } from '../../src/base/assert.js'
 import { Sync } from '../../src/gossip/dissemination/sync.js'
 
-/** The seconds at which a node compares, whose table changes all the time, and which is shown another's each second. */
+/**
+ * Simulates a node whose table changes constantly and which receives a peer's digest every second.
+ * @param isEqual whether the digests match in the given second
+ * @returns the seconds at which the node starts anti-entropy
+ */
 function comparisons(isEqual: (second: number) => boolean): number[] {
   const noticed = jest.spyOn(Sync.prototype, 'noticed')
   const world = new World({ seed: 1 })
@@ -23,10 +30,10 @@ function comparisons(isEqual: (second: number) => boolean): number[] {
   return begin.mock.calls.map(([, , now]) => now / 1000)
 }
 
-test('a table that is never quiet and equals no other is compared once a minute', () => {
+test('under constant churn, anti-entropy runs about once a minute if no peer digest ever matches', () => {
   expect(comparisons(() => false)).toEqual([71, 132])
 })
 
-test('one that equals another now and then is not', () => {
+test('under constant churn, anti-entropy does not run if a peer digest matches occasionally', () => {
   expect(comparisons((second) => second % 50 === 0)).toEqual([])
 })

@@ -1,4 +1,7 @@
-/** A node that comes into a large cluster meets every member. docs/benchmarks.md has what that costs. */
+/**
+ * Tests how much a node gossips about the members that it discovers when it joins a large cluster.
+ * See docs/benchmarks.md for the cost.
+ */
 import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
@@ -7,8 +10,8 @@ import { decode } from '../../src/gossip/wire/codec.js'
 const NODES = 200
 
 /**
- * Of how many others a node tells when it meets a cluster that started before it.
- * @param before what happens between its start and that
+ * Joins a node to a running cluster and counts the other members for which it sends alive messages.
+ * @param before runs after the node starts and before it joins
  */
 function toldOf(nodes: number, before?: (world: World, late: VirtualHost) => void): number {
   const world = new World({ seed: 1 })
@@ -33,23 +36,23 @@ function toldOf(nodes: number, before?: (world: World, late: VirtualHost) => voi
   return told.size
 }
 
-test('a newcomer does not tell a large cluster of all its members', () => {
+test('a new node that joins a large cluster does not re-gossip every member', () => {
   expect(toldOf(NODES)).toBeLessThan(NODES * 0.7)
 })
 
 // As when two clusters merge.
-test('a node that has run for a while tells of all that it meets', () => {
+test('a long-running node that joins a large cluster re-gossips nearly every member', () => {
   expect(toldOf(150, (world, late) => world.jump(late, 60_000))).toBeGreaterThan(135)
 })
 
-test('tombstones do not make a cluster large', () => {
+test('tombstones do not count toward the large-cluster threshold', () => {
   const told = toldOf(140, (world, late) => {
     for (const host of world.hosts.slice(10, late.index)) {
       world.crash(host)
       for (const each of world.hosts.slice(0, 10))
         world.tell(each, { kind: 'ban', hostId: host.hostId, as: 'removed' })
     }
-    // It has them on its disk when it starts again.
+    // After the restart, the node loads the tombstones from its disk.
     world.tell(late, { kind: 'seeds', addresses: world.seedsOf(late) })
     world.run(10_000)
     world.crash(late)

@@ -1,8 +1,7 @@
 /**
- * phi against Akka's published cases (its formula is ours), against the normal distribution where
- * the comment states an error, and against a recount of the window. Cassandra's and chitchat's
- * cases do not apply: theirs is the exponential model, elapsed time over the mean, where regular
- * arrivals buy no earlier suspicion; ours knows deviation.
+ * Checks the phi accrual detector against Akka's published cases (the formula is the same), the
+ * normal distribution, and a recomputation of the window. Cassandra's and chitchat's cases do not
+ * apply, because they use an exponential model that ignores variance.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -29,7 +28,7 @@ function after(arrivals: readonly number[], settings: Partial<PhiSettings> = {})
 const every = (count: number, step: number): number[] =>
   Array.from({ length: count }, (_, i) => i * step)
 
-describe('phi of a number of deviations', () => {
+describe('phi as a function of standard deviations', () => {
   // Computed from the formula in akka-remote's PhiAccrualFailureDetector.scala (commit 9892c5e4).
   test.each([
     [-10, 0],
@@ -51,11 +50,11 @@ describe('phi of a number of deviations', () => {
     expect(phiOf(deviations)).toBeCloseTo(expected, 9)
   })
 
-  test.each([[10], [15], [1e9], [Infinity]])('at %d is the largest told', (deviations) => {
+  test.each([[10], [15], [1e9], [Infinity]])('at %d is capped at the maximum', (deviations) => {
     expect(phiOf(deviations)).toBe(PHI_MAX)
   })
 
-  test('is never negative, never above the largest, and rises', () => {
+  test('is monotonic and lies between 0 and the maximum', () => {
     const some = fc.double({ min: -100, max: 100, noNaN: true })
     fc.assert(
       fc.property(some, some, (a, b) => {
@@ -66,7 +65,7 @@ describe('phi of a number of deviations', () => {
     )
   })
 
-  test('stands for the tail of the normal distribution, within 2e-4', () => {
+  test('approximates the tail of the normal distribution within 2e-4', () => {
     // 1 - the distribution function at 0, 0.6, 1.5, 2, 2.5, 3.5 and 4 (AccrualFailureDetectorSpec).
     const tails = [0.5, 0.2743, 0.0668, 0.02275, 0.00621, 0.00023, 0.00003]
     ;[0, 0.6, 1.5, 2, 2.5, 3.5, 4].forEach((deviations, i) => {
@@ -75,8 +74,8 @@ describe('phi of a number of deviations', () => {
   })
 })
 
-describe('the deviations for a phi', () => {
-  test('are those at which phi reaches it', () => {
+describe('the inverse of phi', () => {
+  test('returns the smallest deviation that reaches the threshold', () => {
     fc.assert(
       fc.property(fc.double({ min: 0.32, max: 25.4, noNaN: true }), (phi) => {
         const deviations = deviationsFor(phi)
@@ -87,13 +86,13 @@ describe('the deviations for a phi', () => {
     expect(deviationsFor(8)).toBeCloseTo(5.225986644, 8)
   })
 
-  test.each([[0.3], [25.5], [NaN]])('%d is a bug', (phi) => {
+  test.each([[0.3], [25.5], [NaN]])('throws for the threshold %d', (phi) => {
     expect(() => deviationsFor(phi)).toThrow('threshold')
   })
 })
 
 describe('cases of AccrualFailureDetectorSpec', () => {
-  test('one heartbeat only: a guess with a quarter of deviation', () => {
+  test('after a single heartbeat, the prior is used with a deviation of a quarter', () => {
     const accrual = after([0])
     expect(accrual.phi(1000)).toBeCloseTo(0.30103, 5)
     expect(accrual.phi(2000)).toBeCloseTo(4.7366946, 6)
@@ -106,15 +105,16 @@ describe('cases of AccrualFailureDetectorSpec', () => {
     expect(accrual.phi(8200)).toBe(PHI_MAX)
   })
 
-  test('an acceptable pause is forgiven, what is longer is not', () => {
+  test('an acceptable pause is tolerated, but a longer one raises phi', () => {
     expect(after(every(4, 1000), { phiPause: 3000 }).phi(7000)).toBeCloseTo(0.30103, 5)
     const later = after([...every(6, 1000), 6000], { phiPause: 3000 })
     expect(later.phi(6500)).toBeLessThan(1e-9)
     expect(later.phi(11000)).toBeCloseTo(21.2416, 4)
   })
 
-  test('a long pause is not learnt, and the node comes back', () => {
-    // Akka drops any interval that ended in unavailability; ours one of ten priors or more.
+  test('a long pause is excluded from the window, and phi recovers afterwards', () => {
+    // Akka discards any interval that ended in unavailability. This detector discards intervals of
+    // at least ten times the prior.
     const accrual = after(every(1000, 1000), { phiPause: 3000, phiWindow: 64 })
     expect(accrual.phi(1299000)).toBe(PHI_MAX)
     accrual.arrive(1299100)
@@ -125,7 +125,7 @@ describe('cases of AccrualFailureDetectorSpec', () => {
     expect(accrual.phi(1308100)).toBeLessThan(0.01)
   })
 
-  test('a window of three forgets what was before', () => {
+  test('a window of three discards older intervals', () => {
     const arrivals = [0, 100, 200, 300]
     const [early, late] = [arrivals, [...arrivals, 1000, 1500, 2000, 2500]]
     expect(after(early, { phiWindow: 3 }).phi(400)).toBeCloseTo(0.30103, 5)
@@ -133,13 +133,16 @@ describe('cases of AccrualFailureDetectorSpec', () => {
   })
 })
 
-describe('the window', () => {
-  /** Mean and deviation as the accrual has them: where its phi reaches 0 and 1 deviations. */
+describe('the sampling window', () => {
+  /**
+   * Derives the detector's mean and standard deviation from the times at which it reaches 0 and 1
+   * deviations.
+   */
   function statistics(accrual: Accrual, last: number): [number, number] {
     return [accrual.reaches(0) - last, accrual.reaches(1) - accrual.reaches(0)]
   }
 
-  test('has the mean and deviation of a recount, prior samples included', () => {
+  test('matches a recomputed mean and deviation, including the prior samples', () => {
     const interval = fc.integer({ min: 1, max: 99999 }).map((tenths) => tenths / 10)
     const size = fc.integer({ min: 2, max: 8 })
     fc.assert(
@@ -172,14 +175,14 @@ describe('the window', () => {
     }
   })
 
-  test('of equal intervals has no deviation below the floor, however many there were', () => {
+  test('uses the minimum deviation if all intervals are equal', () => {
     const accrual = after(every(2000, 333.3), { phiWindow: 64 })
     expect(statistics(accrual, 1999 * 333.3)[1]).toBeCloseTo(100, 6)
   })
 })
 
-describe('silence', () => {
-  test('raises phi, reaches a threshold when it was said to, and ends with a sign of life', () => {
+describe("a peer's silence", () => {
+  test('crosses the threshold at the predicted time, and is reset by any sign of life', () => {
     const accrual = after(every(20, 1000))
     const at = accrual.reaches(deviationsFor(8))
     expect(accrual.phi(at - 1)).toBeLessThan(8)
@@ -189,13 +192,13 @@ describe('silence', () => {
     expect(accrual.reaches(0) - at).toBeCloseTo(1000, 6)
   })
 
-  test('while this process stood still was its own', () => {
+  test('does not count during a local process pause', () => {
     const [still, well] = [after(every(20, 1000)), after(every(20, 1000))]
     still.shift(5000)
     expect(still.phi(25000)).toBe(well.phi(20000))
   })
 
-  test('is not ended twice at one time: two arrivals at once are one interval', () => {
+  test('ended by two simultaneous arrivals yields one interval', () => {
     const accrual = after([0, 1000, 1000])
     expect(accrual.reaches(0)).toBeCloseTo(2000, 6)
   })

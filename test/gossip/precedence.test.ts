@@ -1,7 +1,6 @@
 /**
- * The whole precedence rule, as SWIM section 4.2 states it with leaving and banning added: the
- * table claim by claim, then the laws of an order, from which it follows that everybody ends with
- * the same whatever the order of arrival.
+ * Tests the precedence of member updates (SWIM section 4.2, extended with leaving and banning).
+ * Precedence is a strict order, so all nodes converge regardless of delivery order.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -25,20 +24,23 @@ const stated: fc.Arbitrary<Stated> = fc.record({
   incarnation: fc.nat(4),
 })
 
-/** What is held after hearing them one after the other. */
+/** Applies the updates in order and returns the resulting state. */
 function merge(claims: readonly Stated[]): Stated | undefined {
   let held = claims[0]
   for (const heard of claims) if (held !== undefined && supersedes(heard, held)) held = heard
   return held
 }
 
-/** A tombstone says nothing more by its incarnation. */
+/** Drops the incarnation of a tombstone, for which it is irrelevant. */
 function meaning(claim: Stated | undefined): unknown {
   return claim === undefined || isGone(claim.state) ? claim?.state : claim
 }
 
-describe('the table', () => {
-  /** Against the held incarnation 5: which incarnations 4, 5 and 6 of the claim heard win. */
+describe('precedence of member updates', () => {
+  /**
+   * Each row lists which of the received incarnations 4, 5 and 6 override a stored incarnation of
+   * 5.
+   */
   test.each([
     ['alive', 'alive', '6'],
     ['alive', 'suspect', '6'],
@@ -76,7 +78,7 @@ describe('the table', () => {
     ['replaced', 'left', '456'],
     ['replaced', 'removed', ''],
     ['replaced', 'replaced', ''],
-  ] as const)('%s heard, %s held: wins with %j', (heard, held, wins) => {
+  ] as const)('received %s overrides stored %s at incarnations %j', (heard, held, wins) => {
     const found = [4, 5, 6].filter((incarnation) =>
       supersedes({ state: heard, incarnation }, { state: held, incarnation: 5 }),
     )
@@ -84,8 +86,8 @@ describe('the table', () => {
   })
 })
 
-describe('it is an order', () => {
-  test('nothing outranks itself, and of two at most one outranks the other', () => {
+describe('precedence is a strict order', () => {
+  test('it is irreflexive and asymmetric', () => {
     fc.assert(
       fc.property(stated, stated, (a, b) => {
         expect(supersedes(a, a)).toBe(false)
@@ -94,7 +96,7 @@ describe('it is an order', () => {
     )
   })
 
-  test('two that do not outrank each other mean the same', () => {
+  test('updates that do not override each other are equivalent', () => {
     fc.assert(
       fc.property(stated, stated, (a, b) => {
         fc.pre(!supersedes(a, b) && !supersedes(b, a))
@@ -103,7 +105,7 @@ describe('it is an order', () => {
     )
   })
 
-  test('who outranks the outranker outranks', () => {
+  test('it is transitive', () => {
     fc.assert(
       fc.property(stated, stated, stated, (a, b, c) => {
         fc.pre(supersedes(a, b) && supersedes(b, c))
@@ -113,7 +115,7 @@ describe('it is an order', () => {
     )
   })
 
-  test('so any claims, in any order and however often, end in the same state', () => {
+  test('reordered and duplicated updates converge to the same state', () => {
     const reordered = fc
       .array(stated, { minLength: 1, maxLength: 8 })
       .chain((claims) =>
@@ -131,7 +133,7 @@ describe('it is an order', () => {
   })
 })
 
-test('present, gone and banned divide the states', () => {
+test('each state is classified correctly as present, gone or banned', () => {
   expect(states.filter(isPresent)).toEqual(['alive', 'suspect'])
   expect(states.filter(isGone)).toEqual(['left', 'removed', 'replaced'])
   expect(states.filter(isBanned)).toEqual(['removed', 'replaced'])

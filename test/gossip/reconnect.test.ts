@@ -1,6 +1,6 @@
 /**
- * Trying again: at a rate that the whole cluster shares, fairly among all that are out of reach.
- * Virtual time.
+ * Tests reconnect attempts in virtual time: the rate is shared by the whole cluster, and spread
+ * evenly over the unreachable targets.
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
@@ -26,7 +26,6 @@ function sideOf(members: Members, seed = 1): Side {
   return { seeds, missing, reconnect }
 }
 
-/** Every attempt until a time. */
 function attempts({ reconnect }: Side, until: number): Attempt[] {
   const all: Attempt[] = []
   for (let now = reconnect.wakeAt; now <= until; now = reconnect.wakeAt) {
@@ -36,23 +35,26 @@ function attempts({ reconnect }: Side, until: number): Attempt[] {
   return all
 }
 
-describe('attempts', () => {
-  test.each([[4], [30], [200]])('of %d nodes together come at the same pace', (present) => {
-    const minutes = 5
-    let all = 0
-    for (let seed = 0; seed < present; seed++) {
-      const members = tableOf(present + 1)
-      members.set(1, 'down', 0, 0)
-      const side = sideOf(members, seed)
-      side.reconnect.start(0)
-      all += attempts(side, minutes * 60_000).length
-    }
-    const pace = all / (minutes * 60)
-    expect(pace).toBeGreaterThan(PACE * 0.9)
-    expect(pace).toBeLessThan(PACE * 1.15)
-  })
+describe('reconnect attempts', () => {
+  test.each([[4], [30], [200]])(
+    'of %d nodes add up to the configured cluster-wide rate',
+    (present) => {
+      const minutes = 5
+      let all = 0
+      for (let seed = 0; seed < present; seed++) {
+        const members = tableOf(present + 1)
+        members.set(1, 'down', 0, 0)
+        const side = sideOf(members, seed)
+        side.reconnect.start(0)
+        all += attempts(side, minutes * 60_000).length
+      }
+      const pace = all / (minutes * 60)
+      expect(pace).toBeGreaterThan(PACE * 0.9)
+      expect(pace).toBeLessThan(PACE * 1.15)
+    },
+  )
 
-  test('of one node alone are at least 125 ms apart', () => {
+  test('of a single node stay below five per second', () => {
     const members = tableOf(2)
     members.set(1, 'down', 0, 0)
     const side = sideOf(members)
@@ -60,14 +62,14 @@ describe('attempts', () => {
     expect(attempts(side, 60_000).length).toBeLessThan(300)
   })
 
-  test('are none before the start, and none while nobody is out of reach', () => {
+  test('are not made before start, or while every member is reachable', () => {
     const side = sideOf(tableOf(5))
     expect(side.reconnect.wakeAt).toBe(Infinity)
     side.reconnect.start(0)
     expect(attempts(side, 60_000)).toEqual([])
   })
 
-  test('go to those down, to seeds not joined and to those missing, to each about as often', () => {
+  test('are spread evenly over down members, unjoined seeds and missing members', () => {
     const members = tableOf(6)
     for (const row of [1, 2]) members.set(row, 'down', 0, 0)
     members.set(3, 'left', 0, 0)
@@ -92,8 +94,8 @@ describe('attempts', () => {
   })
 })
 
-describe('those missing', () => {
-  test('are missed until the table holds them, in whatever state', () => {
+describe('missing members', () => {
+  test('stay listed until the member table contains them in any state', () => {
     const members = tableOf(2)
     const missing = new Missing(members)
     missing.expect({ identity: node(7), incarnation: 0 })

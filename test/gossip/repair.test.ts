@@ -1,6 +1,6 @@
 /**
- * Repair between tables of very different sizes: every message must fit its channel, for the
- * smallest datagram that may be set and the largest table, and what was lacking must arrive.
+ * Tests anti-entropy between member tables of very different sizes. Every message must fit its
+ * transport, even with the smallest datagram size, and the tables must converge.
  */
 import { describe, expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
@@ -67,7 +67,10 @@ function sentBy(side: Side): Sent[] {
   })
 }
 
-/** One repair, begun by `a`, until nothing more is said. @returns every message in order */
+/**
+ * Runs one anti-entropy exchange initiated by `a`.
+ * @returns all messages, in order
+ */
 function repair(a: Side, b: Side, rowOfB: number, rowOfA: number): Sent[] {
   a.sync.begin(rowOfB, 'datagram', 0)
   const all: Sent[] = []
@@ -95,7 +98,7 @@ function take(side: Side, message: Message, via: 'datagram' | 'stream', row: num
   if (message.wants.length > 0) sync.wants(message.wants, peer)
 }
 
-/** A node that knows itself and one other, row 0 of the other's table. */
+/** Creates a node that knows only itself and node 0. */
 function newcomer(number: number, datagram: number): Side {
   const members = tableOf(0)
   members.add({ identity: node(number), state: 'alive', incarnation: 0 }, 0)
@@ -108,8 +111,8 @@ describe.each([
   [100, 1400],
   [700, 512],
   [9000, 1400],
-])('%d members, by datagrams of %d bytes', (size, datagram) => {
-  test('are learnt by a newcomer that asks', () => {
+])('anti-entropy with %d members and %d-byte datagrams', (size, datagram) => {
+  test('converges if the joining node initiates', () => {
     const large = sideOf(tableOf(size), datagram)
     const small = newcomer(size, datagram)
     const rowOfSmall = large.members.add(small.members.member(SELF), 0)
@@ -123,7 +126,7 @@ describe.each([
     }
   })
 
-  test('are told to a newcomer that is asked', () => {
+  test('converges if the existing member initiates', () => {
     const large = sideOf(tableOf(size), datagram)
     const small = newcomer(size, datagram)
     const rowOfSmall = large.members.add(small.members.member(SELF), 0)
@@ -132,7 +135,7 @@ describe.each([
   })
 })
 
-test('rows with the largest numbers that are believed fit as well', () => {
+test('a reply with maximal incarnations and versions is sent over a stream', () => {
   const large = sideOf(tableOf(80), 1400)
   for (let row = 1; row < 80; row++) {
     large.members.set(row, 'alive', 2 ** 48 - 1, 0)
@@ -142,7 +145,7 @@ test('rows with the largest numbers that are believed fit as well', () => {
   expect(at(sentBy(large), 0).via).toBe('stream')
 })
 
-test('tables are compared now and then by one who is always late', () => {
+test('anti-entropy still runs every ten seconds on a node that keeps postponing it', () => {
   const side = sideOf(tableOf(3), 1400)
   const shown = { digest: side.members.digest + 1, settled: true }
   const begun: number[] = []
@@ -154,7 +157,7 @@ test('tables are compared now and then by one who is always late', () => {
   expect(begun).toEqual([0, 10_000, 20_000, 30_000, 40_000, 50_000])
 })
 
-test('a member that is suspected gets what it asks for', () => {
+test('a pull request from a suspected member is answered', () => {
   const side = sideOf(tableOf(3), 1400)
   side.members.set(1, 'suspect', 0, 0)
   const asking = { to: node(1).address, via: 'datagram', row: 1 } as const

@@ -1,7 +1,6 @@
 /**
- * The order of the round robin against its promise (SWIM, section 4.3): every member once a cycle,
- * so each within 2N - 1 turns, newcomers before the cycle ends, and those no longer there not at
- * all.
+ * Tests the randomized round-robin probe order (SWIM, section 4.3): each live member is probed once
+ * per cycle, and so at least every 2N - 1 probes.
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -20,7 +19,7 @@ function takes(rotation: Rotation, count: number): (number | undefined)[] {
 
 const size = fc.integer({ min: 2, max: 40 })
 
-test('each cycle has every other member once', () => {
+test('each cycle probes every other member once', () => {
   fc.assert(
     fc.property(fc.nat(), size, (seed, count) => {
       const rotation = rotationOf(tableOf(count), seed)
@@ -32,7 +31,7 @@ test('each cycle has every other member once', () => {
   )
 })
 
-test('no member waits longer than 2N - 1 turns, and the order is not the same twice', () => {
+test('each member is probed at least every 2N - 1 probes, and cycles are reshuffled', () => {
   const count = 20
   const rotation = rotationOf(tableOf(count), 1)
   const turns = takes(rotation, 400)
@@ -44,7 +43,7 @@ test('no member waits longer than 2N - 1 turns, and the order is not the same tw
   expect(turns.slice(0, 19)).not.toEqual(turns.slice(19, 38))
 })
 
-test('a newcomer has its turn within the cycle it came in', () => {
+test('a new member is probed within the current cycle', () => {
   fc.assert(
     fc.property(fc.nat(), size, fc.nat(60), (seed, count, taken) => {
       const members = tableOf(count)
@@ -58,7 +57,7 @@ test('a newcomer has its turn within the cycle it came in', () => {
   )
 })
 
-test('those that are down or gone have no turn, those suspected do', () => {
+test('suspected members are probed, but down and departed members are not', () => {
   const members = tableOf(5)
   const rotation = rotationOf(members, 3)
   takes(rotation, 2)
@@ -68,7 +67,7 @@ test('those that are down or gone have no turn, those suspected do', () => {
   expect(new Set(takes(rotation, 12))).toEqual(new Set([3, 4]))
 })
 
-test('alone there is nobody, and nobody probes himself', () => {
+test('a node without live peers has no probe target, and never probes itself', () => {
   const members = tableOf(1)
   const rotation = rotationOf(members, 4)
   rotation.add(SELF)
@@ -79,7 +78,7 @@ test('alone there is nobody, and nobody probes himself', () => {
   expect(rotation.take()).toBe(1)
 })
 
-test('members that come back faster than they are probed keep nobody from being probed', () => {
+test('flapping members do not starve the others of probes', () => {
   const rotation = rotationOf(tableOf(10), 1)
   const probed = Array.from({ length: 200 }, () => {
     for (const row of [1, 2]) rotation.add(row)

@@ -1,7 +1,4 @@
-/**
- * Round trips: what was measured sets the patience, per member where known, pooled where not,
- * between two bounds.
- */
+/** Tests round-trip time estimates and the ack timeout derived from them, per member or pooled. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { deviationsFor, phiOf } from '../../src/gossip/probes/phi.js'
@@ -10,8 +7,8 @@ import { RoundTrips } from '../../src/gossip/probes/round-trip.js'
 const settings = { ackFloor: 150, ackPrior: 200, ackCap: 500, lagCap: 20000, phiThreshold: 8 }
 const trip = fc.double({ min: 0.01, max: 5000, noNaN: true })
 
-describe('patience', () => {
-  test('is the prior before anything was measured, of anybody', () => {
+describe('the ack timeout', () => {
+  test('equals the prior before any measurement', () => {
     expect(new RoundTrips(settings).patience(3)).toBe(200)
   })
 
@@ -28,7 +25,7 @@ describe('patience', () => {
     )
   })
 
-  test('is the silence at which phi reaches the threshold', () => {
+  test('is the delay at which phi reaches the threshold', () => {
     const trips = new RoundTrips({ ...settings, ackFloor: 0, ackCap: 60000 })
     for (let i = 0; i < 200; i++) trips.measured(1, 100)
     expect(trips.patience(1)).toBeCloseTo(100 + deviationsFor(8) * 10, 3)
@@ -36,7 +33,7 @@ describe('patience', () => {
     expect(trips.phi(1, 110)).toBeCloseTo(phiOf(1), 3)
   })
 
-  test('for one never measured follows all others', () => {
+  test('of an unmeasured member is derived from the pooled measurements', () => {
     const trips = new RoundTrips({ ...settings, ackFloor: 0, ackCap: 60000 })
     for (let row = 1; row < 50; row++) trips.measured(row, 40)
     expect(trips.patience(99)).toBeGreaterThan(40)
@@ -45,14 +42,14 @@ describe('patience', () => {
 })
 
 describe('the lag of a member', () => {
-  test('is 0 while its answers come within the cap', () => {
+  test('is 0 while its acks arrive within the timeout cap', () => {
     const trips = new RoundTrips(settings)
     expect(trips.lag(1)).toBe(0)
     for (let i = 0; i < 20; i++) trips.measured(1, 400)
     expect(trips.lag(1)).toBe(0)
   })
 
-  test('follows late answers, up to its own cap, and ends when they are in time again', () => {
+  test('tracks late acks up to the lag cap, and returns to 0 when acks are timely again', () => {
     const trips = new RoundTrips(settings)
     for (let i = 0; i < 50; i++) trips.measured(1, 5000)
     expect(trips.lag(1)).toBeCloseTo(4520, 0)
@@ -63,8 +60,8 @@ describe('the lag of a member', () => {
   })
 })
 
-describe('the smoothed trip', () => {
-  test('begins with the first and moves an eighth of the way to each that follows', () => {
+describe('the smoothed round-trip time', () => {
+  test('starts at the first sample and moves an eighth of the way to each later one', () => {
     const trips = new RoundTrips(settings)
     expect(trips.of(1)).toBeNull()
     trips.measured(1, 80)
@@ -74,7 +71,7 @@ describe('the smoothed trip', () => {
     expect(trips.of(2)).toBeNull()
   })
 
-  test('stays within what was measured', () => {
+  test('stays within the range of the samples', () => {
     fc.assert(
       fc.property(fc.array(trip, { minLength: 1 }), (measured) => {
         const trips = new RoundTrips(settings)
@@ -86,7 +83,7 @@ describe('the smoothed trip', () => {
     )
   })
 
-  test('is forgotten with its row, the pool is not', () => {
+  test('of a forgotten member is cleared, but the pooled estimate remains', () => {
     const trips = new RoundTrips(settings)
     trips.measured(40, 300)
     trips.forget(40)

@@ -1,6 +1,6 @@
 /**
- * Dedicated gossip in virtual time: rounds only while there is something to say, within an
- * allowance of bytes.
+ * Tests dedicated gossip rounds in virtual time: they run only while rumors are pending, within a
+ * bandwidth limit.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -17,8 +17,8 @@ import { clocksOf, node, tableOf } from './fixture.js'
 
 const settings = settingsFor('lan')
 
-describe('an allowance', () => {
-  test('never lets more through than its rate, one second saved up and one last message', () => {
+describe('the bandwidth limiter', () => {
+  test('admits at most its rate, plus a one-second burst and one message', () => {
     const step = fc.record({ pass: fc.nat(400), bytes: fc.integer({ min: 1, max: 1400 }) })
     fc.assert(
       fc.property(fc.array(step), (steps) => {
@@ -35,7 +35,7 @@ describe('an allowance', () => {
     )
   })
 
-  test('is open again once what was spent has come back', () => {
+  test('reopens once the overspent bytes are replenished', () => {
     const allowance = new Allowance(1000, 0)
     allowance.spend(1500)
     expect([allowance.open(500), allowance.open(501), allowance.open(999999)]).toEqual([
@@ -48,7 +48,7 @@ describe('an allowance', () => {
   })
 })
 
-describe('rounds', () => {
+describe('gossip rounds', () => {
   function roundsOf(size: number, more = {}) {
     const [members, rumors, outbox] = [tableOf(size), new Rumors(4), new Outbox()]
     const rumorWriter = new RumorWriter(
@@ -74,7 +74,10 @@ describe('rounds', () => {
     return { rounds, rumors, outbox, members }
   }
 
-  /** Times and receivers of what is sent until a time, by one who is put off at each wake. */
+  /**
+   * Returns time, recipient and size of each datagram sent up to `until`. The last argument
+   * postpones the round by that many milliseconds at each wake-up.
+   */
   function sentUntil({ rounds, outbox }: ReturnType<typeof roundsOf>, until: number, off = 0) {
     const all: [number, string, number][] = []
     rounds.arm(0)
@@ -89,7 +92,7 @@ describe('rounds', () => {
     return all
   }
 
-  test('tell a few members each, at the pace, until all is told', () => {
+  test('send to a few members per period until the rumor is exhausted', () => {
     const it = roundsOf(20)
     it.rumors.spread(1, NEWS.state)
     const sent = sentUntil(it, 60_000)
@@ -100,7 +103,7 @@ describe('rounds', () => {
     expect(it.rounds.wakeAt).toBe(NEVER)
   })
 
-  test('leave out a suspected member, but not in plain SWIM, where it hears of it in no other way', () => {
+  test('skip suspected members, except in plain SWIM, which has no other way to notify them', () => {
     const told = (variant: object): string[] => {
       const it = roundsOf(3, variant)
       it.members.set(2, 'suspect', 0, 0)
@@ -111,7 +114,7 @@ describe('rounds', () => {
     expect(told(plainSwim)).toContain(node(2).address)
   })
 
-  test('take place where each wake puts them off', () => {
+  test('still run if every wake-up postpones them', () => {
     const it = roundsOf(20)
     it.rumors.spread(1, NEWS.state)
     const times = sentUntil(it, 60_000, 150).map(([now]) => now)
@@ -119,14 +122,14 @@ describe('rounds', () => {
     expect(Math.max(...times)).toBeLessThan(10_000)
   })
 
-  test('are none while there is nothing to say, or nobody to be told', () => {
+  test('do not run without pending rumors or without peers', () => {
     expect(sentUntil(roundsOf(20), 60_000)).toEqual([])
     const alone = roundsOf(1)
     alone.rumors.spread(0, NEWS.introduction)
     expect(sentUntil(alone, 60_000)).toEqual([])
   })
 
-  test('keep to the bandwidth, whatever there is to say', () => {
+  test('stay within the bandwidth limit with many pending rumors', () => {
     const it = roundsOf(60, { bandwidth: 4096 })
     for (let row = 1; row < 60; row++) it.rumors.spread(row, NEWS.introduction)
     const sent = sentUntil(it, 10_000)
@@ -139,8 +142,8 @@ describe('rounds', () => {
   })
 })
 
-describe('the choice of members', () => {
-  test('has live others only, each once, not the one left out, as many as there are', () => {
+describe('random peer selection', () => {
+  test('returns distinct live peers other than the excluded one, up to the requested count', () => {
     const choice = fc.record({
       size: fc.integer({ min: 1, max: 12 }),
       count: fc.nat(6),
@@ -161,7 +164,7 @@ describe('the choice of members', () => {
     )
   })
 
-  test('falls on each about as often', () => {
+  test('is roughly uniform', () => {
     const [members, random] = [tableOf(10), Random.from(5)]
     const counts = Array.from({ length: 10 }, () => 0)
     for (let i = 0; i < 3000; i++) {

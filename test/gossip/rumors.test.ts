@@ -1,6 +1,6 @@
 /**
- * Rumors, written one byte a rumor so that room is easy to count: who is told first, how often, how
- * news of one member merges, and that what is written never passes the room there is.
+ * Tests the rumor queue: priority, retransmit limit, merging per member and datagram capacity. Each
+ * rumor is encoded as one byte, to make capacity easy to count.
  */
 import { describe, expect, test } from '@jest/globals'
 import { serialize } from 'node:v8'
@@ -8,7 +8,10 @@ import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
 import { NEWS, Rumors, type News } from '../../src/gossip/dissemination/rumors.js'
 
-/** One datagram with room for so many rumors of one byte. @returns the rows told */
+/**
+ * Fills a datagram that has space for the given number of rumors.
+ * @returns the indexes of the members whose rumors were included
+ */
 function told(rumors: Rumors, room: number, present = 9): number[] {
   const out = new Writer(1000).reset(room)
   const count = rumors.fill(out, present, (into, { row }) => into.u8(row))
@@ -17,7 +20,7 @@ function told(rumors: Rumors, room: number, present = 9): number[] {
   return rows
 }
 
-/** What would be said of a row, as it stands. */
+/** Returns the queued rumors as they are passed to the encoder. */
 function newsOf(rumors: Rumors): News[] {
   const all: News[] = []
   rumors.fill(new Writer(10), 9, (_, news) => void all.push({ ...news }))
@@ -25,7 +28,7 @@ function newsOf(rumors: Rumors): News[] {
 }
 
 describe('a rumor', () => {
-  test('is told retransmits x ceil(log10(N + 1)) times, then no more', () => {
+  test('is sent exactly retransmits x ceil(log10(N + 1)) times', () => {
     for (const [present, times] of [
       [2, 4],
       [9, 4],
@@ -42,7 +45,7 @@ describe('a rumor', () => {
     }
   })
 
-  test('leaves nothing behind where there is always more news than room', () => {
+  test('does not leak memory if updates always arrive faster than they can be sent', () => {
     const rumors = new Rumors(4)
     for (let sent = 0; sent < 1000; sent++) {
       for (let row = 1; row <= 10; row++) rumors.spread(row, NEWS.facts)
@@ -51,7 +54,7 @@ describe('a rumor', () => {
     expect(serialize(rumors).length).toBeLessThan(1500)
   })
 
-  test('is told from the start when there is news again', () => {
+  test('resets its send count when the member is updated again', () => {
     const rumors = new Rumors(4)
     rumors.spread(1, NEWS.state)
     for (let i = 0; i < 3; i++) told(rumors, 10)
@@ -69,8 +72,8 @@ describe('a rumor', () => {
   })
 })
 
-describe('the least told go first', () => {
-  test('so that all are told once before any is told again', () => {
+describe('rumor priority', () => {
+  test('every rumor is sent once before any is repeated', () => {
     const rumors = new Rumors(4)
     for (let row = 1; row <= 9; row++) rumors.spread(row, NEWS.state)
     const order = Array.from({ length: 6 }, () => told(rumors, 3)).flat()
@@ -78,7 +81,7 @@ describe('the least told go first', () => {
     expect(new Set(order.slice(9))).toEqual(new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]))
   })
 
-  test('and a newcomer before those told already', () => {
+  test('a new rumor precedes those already sent', () => {
     const rumors = new Rumors(4)
     rumors.spread(1, NEWS.state)
     rumors.spread(2, NEWS.state)
@@ -87,7 +90,7 @@ describe('the least told go first', () => {
     expect(told(rumors, 2)).toEqual([3, 1])
   })
 
-  test('by any course: counts never differ by more than one while all are pending', () => {
+  test('send counts of pending rumors never differ by more than one', () => {
     const run = fc.record({
       rows: fc.integer({ min: 1, max: 12 }),
       rooms: fc.array(fc.nat(6), { maxLength: 20 }),
@@ -113,8 +116,8 @@ describe('the least told go first', () => {
   })
 })
 
-describe('news of one member', () => {
-  test('is one rumor that says all of it, facts from the oldest version on', () => {
+describe('updates about one member', () => {
+  test('merge into one rumor, with metadata from the oldest version on', () => {
     const rumors = new Rumors(4)
     rumors.spread(1, NEWS.facts, 7)
     rumors.spread(1, NEWS.state)
@@ -125,14 +128,14 @@ describe('news of one member', () => {
     expect(newsOf(rumors)).toEqual([{ row: 1, what, after: 5, sends: 0 }])
   })
 
-  test('takes the first version of facts that come after other news', () => {
+  test('keep the starting version of metadata that is merged into a state rumor', () => {
     const rumors = new Rumors(4)
     rumors.spread(1, NEWS.state)
     rumors.spread(1, NEWS.facts, 7)
     expect(newsOf(rumors)).toMatchObject([{ what: NEWS.facts | NEWS.state, after: 7 }])
   })
 
-  test('takes one place, however often it comes while nobody is told', () => {
+  test('occupy one queue entry however often they are queued', () => {
     const rumors = new Rumors(4)
     for (let i = 0; i < 50; i++) rumors.spread(1, NEWS.facts, i)
     let asked = 0
@@ -144,8 +147,8 @@ describe('news of one member', () => {
   })
 })
 
-describe('room', () => {
-  test('that is too small for one rumor goes to smaller ones behind it', () => {
+describe('filling a datagram', () => {
+  test('skips a rumor that does not fit and adds smaller ones after it', () => {
     const rumors = new Rumors(4)
     for (let row = 1; row <= 3; row++) rumors.spread(row, NEWS.state)
     const out = new Writer(10).reset(4)
@@ -154,7 +157,7 @@ describe('room', () => {
     expect(told(rumors, 1)).toEqual([1])
   })
 
-  test('is given up after a few that do not fit', () => {
+  test('stops after four rumors that do not fit', () => {
     const rumors = new Rumors(4)
     for (let row = 1; row <= 100; row++) rumors.spread(row, NEWS.state)
     let asked = 0

@@ -1,7 +1,4 @@
-/**
- * The addresses to join by: each in turn joined, silent, foreign, lost again, kept through a new
- * resolution or not.
- */
+/** Tests the state of seed addresses (trying, joined, foreign) and updates to the seed list. */
 import { describe, expect, test } from '@jest/globals'
 import { Outbox } from '../../src/gossip/outbox.js'
 import type { Members } from '../../src/gossip/table/members.js'
@@ -19,7 +16,7 @@ function seedsOf(...addresses: string[]): { seeds: Seeds; outbox: Outbox; member
 }
 
 describe('a seed', () => {
-  test('is tried until a present member answers there, and again when that one is gone', () => {
+  test('is tried until a live member responds there, and again once that member is down', () => {
     const { seeds, outbox, members } = seedsOf(A, B)
     expect(seeds.unjoined()).toEqual([A, B])
     seeds.answered(A, node(1))
@@ -34,7 +31,7 @@ describe('a seed', () => {
     expect(eventsOf(outbox)).toMatchObject([{ kind: 'seed.joined', member: node(3) }])
   })
 
-  test('that is silent is told of at once and at every twentieth try, not at each', () => {
+  test('that does not respond is reported on the first try and every twentieth after it', () => {
     const { seeds, outbox } = seedsOf(A)
     for (let tries = 1; tries <= 45; tries++) seeds.silent(A)
     const said = eventsOf(outbox).map((event) => ('tries' in event ? event.tries : 0))
@@ -44,7 +41,7 @@ describe('a seed', () => {
     expect(seeds.views()).toEqual([{ address: A, state: 'joined', tries: 0 }])
   })
 
-  test('of another cluster is foreign until somebody of ours answers there', () => {
+  test('of another cluster stays foreign until a member of this cluster responds there', () => {
     const { seeds } = seedsOf(A)
     seeds.foreign(A)
     expect(seeds.views()).toEqual([{ address: A, state: 'foreign', tries: 0 }])
@@ -52,7 +49,7 @@ describe('a seed', () => {
     expect(seeds.views()).toMatchObject([{ state: 'joined' }])
   })
 
-  test('is foreign for as long as the other cluster answers there, though some answers are lost', () => {
+  test('stays foreign while the other cluster keeps responding, despite some lost replies', () => {
     const { seeds } = seedsOf(A)
     for (let tries = 0; tries < 100; tries++) {
       if (tries % 4 === 0) seeds.foreign(A)
@@ -63,7 +60,7 @@ describe('a seed', () => {
     expect(seeds.views()).toMatchObject([{ state: 'trying' }])
   })
 
-  test('that nobody named is not made one by an answer or a silence', () => {
+  test('is not created by a response or timeout from an unlisted address', () => {
     const { seeds, outbox } = seedsOf()
     seeds.answered(A, node(1))
     seeds.silent(A)
@@ -72,14 +69,14 @@ describe('a seed', () => {
   })
 })
 
-describe('the list', () => {
-  test('has each address once, not the own one, and at most 64', () => {
+describe('the seed list', () => {
+  test('is deduplicated, excludes the local address and has at most 64 entries', () => {
     expect(seedsOf(A, OWN, A, B).seeds.unjoined()).toEqual([A, B])
     const many = Array.from({ length: 100 }, (_, i) => `10.1.1.${i}:1`)
     expect(seedsOf(...many).seeds.unjoined()).toEqual(many.slice(0, 64))
   })
 
-  test('resolved again keeps what is known of the addresses that stay', () => {
+  test('keeps the state of retained addresses when it is resolved again', () => {
     const { seeds, outbox } = seedsOf(A, B)
     seeds.answered(A, node(1))
     seeds.silent(B)
@@ -94,7 +91,7 @@ describe('the list', () => {
     expect(seeds.views()).toHaveLength(1)
   })
 
-  test('has leads of an old view until a member is there, or they were silent for long after another answered', () => {
+  test('retries addresses from an old view until a member is known there, or they stay silent long after joining', () => {
     const { seeds, outbox } = seedsOf(A)
     for (const address of [B, C, A, OWN]) seeds.lead(address)
     expect(seeds.unjoined()).toEqual([A, C])

@@ -1,6 +1,6 @@
 /**
- * Those heard of at second hand: pinged a few at a time, forgotten after enough silence, never
- * asked for twice at once.
+ * Tests the queue of members known only from gossip: they are pinged in limited batches and dropped
+ * if they never respond.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -16,8 +16,8 @@ function heardOf(count: number): Strangers {
 const tagsOf = (strangers: Strangers): number[] =>
   strangers.take().map(({ identity }) => identity.tag)
 
-describe('strangers', () => {
-  test('are pinged in the order they were heard of, 64 at once', () => {
+describe('unverified members', () => {
+  test('are pinged in FIFO order, at most 64 at a time', () => {
     const strangers = heardOf(100)
     const first = strangers.take()
     expect(first.map(({ incarnation }) => incarnation)).toEqual(
@@ -29,7 +29,7 @@ describe('strangers', () => {
     expect(tagsOf(strangers)).toEqual([node(64).tag])
   })
 
-  test('heard of again are still one', () => {
+  test('are not duplicated by repeated rumors', () => {
     const strangers = heardOf(3)
     strangers.hear(node(1), 9)
     expect(strangers.size).toBe(3)
@@ -38,7 +38,7 @@ describe('strangers', () => {
     expect([strangers.size, strangers.ready]).toEqual([3, false])
   })
 
-  test('are told of a number of times, before their ping and after', () => {
+  test('count the rumors about them, before and after being pinged', () => {
     const strangers = heardOf(2)
     strangers.hear(node(1), 9)
     strangers.take()
@@ -57,7 +57,7 @@ describe('strangers', () => {
     expect([strangers.size, strangers.ready]).toEqual([0, false])
   })
 
-  test('that were met are no strangers any more, waiting or pinged', () => {
+  test('are removed once verified, whether queued or being pinged', () => {
     const strangers = heardOf(2)
     strangers.met(node(0).tag)
     expect(tagsOf(strangers)).toEqual([node(1).tag])
@@ -71,7 +71,7 @@ describe('strangers', () => {
   })
 })
 
-test('never more than 64 are under way, whatever happens', () => {
+test('at most 64 verification pings are in flight after any sequence of operations', () => {
   const step = fc.record({
     kind: fc.constantFrom('hear', 'take', 'met', 'silent'),
     who: fc.nat(200),

@@ -1,8 +1,6 @@
 /**
- * How long a suspicion lasts: the stated values for every small cluster and some large ones, and
- * the laws of the shrink rule (Lifeguard, section IV-B). Then the suspicions themselves, in virtual
- * time: who accuses, when the last checks and the verdict are due, and that nobody can restart one
- * by repeating himself.
+ * Tests the suspicion timeout (Lifeguard, section IV-B) and, in virtual time, the course of a
+ * suspicion: confirmations, final checks and marking the member down.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -16,8 +14,11 @@ import {
 const settings = settingsFor('lan')
 const ROW = 7
 
-describe('the time of a suspicion', () => {
-  /** Seconds with one accuser, two, and three or more. */
+describe('the suspicion timeout', () => {
+  /**
+   * Columns: cluster size, then the timeout in seconds with one, two, and three or more suspecting
+   * nodes.
+   */
   test.each([
     [2, 1.4, 1.4, 1.4],
     [3, 4.2, 1.4, 1.4],
@@ -43,7 +44,7 @@ describe('the time of a suspicion', () => {
     ])
   })
 
-  test('shrinks with every accuser, between a minimum and its multiple, and grows with N', () => {
+  test('shrinks with each confirmation, stays within its bounds, and grows with cluster size', () => {
     const count = fc.integer({ min: 1, max: 20000 })
     const accuser = fc.integer({ min: 1, max: 6 })
     fc.assert(
@@ -60,7 +61,7 @@ describe('the time of a suspicion', () => {
     )
   })
 
-  test('wants no more confirmations than there are others to give them', () => {
+  test('expects no more confirmations than the cluster can provide', () => {
     expect([1, 2, 3, 4, 5, 100].map((n) => confirmationsWanted(settings, n))).toEqual([
       0, 0, 1, 2, 2, 2,
     ])
@@ -77,7 +78,7 @@ function suspected(now: number, present = 30, lag = 0): Suspicions {
   return suspicions
 }
 
-/** When what is due, if every wake-up comes on time. */
+/** Returns each action with its time, assuming that every wake-up is punctual. */
 function course(suspicions: Suspicions): [number, string][] {
   const all: [number, string][] = []
   for (let now = suspicions.wakeAt; all.length < 9 && now < Infinity; now = suspicions.wakeAt) {
@@ -87,7 +88,7 @@ function course(suspicions: Suspicions): [number, string][] {
 }
 
 describe('a suspicion', () => {
-  test('ends in two last checks and one verdict, each given once', () => {
+  test('ends with two final checks and then marks the member down', () => {
     const least = Math.round(suspicionTime(settings, 30, 1))
     expect(course(suspected(0))).toEqual([
       [least - 240, 'check'],
@@ -96,7 +97,7 @@ describe('a suspicion', () => {
     ])
   })
 
-  test('is shortened by other accusers, counted from its start', () => {
+  test('is shortened by confirmations, measured from its start', () => {
     const suspicions = suspected(0)
     suspicions.accuse(ROW, { by: 2, phi: 9 })
     suspicions.setDeadline(ROW, 30, 1)
@@ -105,7 +106,7 @@ describe('a suspicion', () => {
     expect(course(suspicions).map(([at]) => at)).toEqual([1828, 1948, 2068])
   })
 
-  test('does not heed one who repeats himself, nor more accusers than a claim can carry', () => {
+  test('ignores duplicate confirmations and those beyond what an update can carry', () => {
     const suspicions = suspected(0)
     expect(suspicions.accuse(ROW, { by: 1, phi: 25 })).toBe(false)
     for (const by of [2, 3, 4]) expect(suspicions.accuse(ROW, { by, phi: 9 })).toBe(true)
@@ -113,7 +114,7 @@ describe('a suspicion', () => {
     expect(suspicions.accusers(ROW).map(({ by }) => by)).toEqual([1, 2, 3, 4])
   })
 
-  test('never ends later for anything others say, in any order', () => {
+  test('is never extended by confirmations, in any order', () => {
     const say = fc.record({ by: fc.integer({ min: 1, max: 5 }), at: fc.nat(12000) })
     fc.assert(
       fc.property(fc.array(say, { maxLength: 30 }), (says) => {
@@ -130,7 +131,7 @@ describe('a suspicion', () => {
     )
   })
 
-  test('waits longer for a node that distrusts itself, less once it trusts itself again', () => {
+  test('scales with the current local health multiplier', () => {
     const suspicions = suspected(0)
     suspicions.setDeadlines(30, 3)
     suspicions.setDeadlines(30, 1)
@@ -138,12 +139,12 @@ describe('a suspicion', () => {
     expect(course(suspicions).at(-1)?.[0]).toBe(Math.round(2 * suspicionTime(settings, 30, 1)))
   })
 
-  test('lasts longer for a member that is behind with its answers', () => {
+  test("is extended by the member's ack lag", () => {
     const least = Math.round(suspicionTime(settings, 30, 1))
     expect(course(suspected(0, 30, 7000)).at(-1)).toEqual([least + 7000, 'verdict'])
   })
 
-  test('that was answered gets a respite and new checks', () => {
+  test('gets a grace period and new checks if a final check is acked', () => {
     const suspicions = suspected(0, 10)
     expect(suspicions.take(8160)).toEqual([{ row: ROW, act: 'check' }])
     suspicions.postpone(ROW, 8200)
@@ -154,7 +155,7 @@ describe('a suspicion', () => {
     ])
   })
 
-  test('loses no time to a stall, and has at least a second left after it', () => {
+  test('is extended by a process pause, and has at least one second left after it', () => {
     const suspicions = suspected(0, 10)
     suspicions.shift(20000)
     suspicions.respite(20100)
@@ -165,7 +166,7 @@ describe('a suspicion', () => {
     expect(course(nearly).at(-1)).toEqual([9390, 'verdict'])
   })
 
-  test('that has ended leaves nothing due', () => {
+  test('that has ended has no pending actions', () => {
     const suspicions = suspected(0)
     suspicions.end(ROW)
     expect([suspicions.has(ROW), suspicions.size, suspicions.accusers(ROW)]).toEqual([false, 0, []])
@@ -173,7 +174,7 @@ describe('a suspicion', () => {
     expect(suspicions.wakeAt).toBe(Infinity)
   })
 
-  test('without a gap for checks goes straight to the verdict', () => {
+  test('skips the final checks if checkGap is 0', () => {
     const suspicions = new Suspicions({ ...settings, checkGap: 0 }, { lag: () => 0 })
     suspicions.start(ROW, 0)
     suspicions.accuse(ROW, { by: 1, phi: 9 })

@@ -1,4 +1,7 @@
-/** The index against a Map, under random additions and deletions of tags that collide on purpose. */
+/**
+ * Checks the instance ID hash index against a Map, with random insertions and deletions of
+ * deliberately colliding keys.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { TagIndex } from '../../src/gossip/table/tag-index.js'
@@ -9,7 +12,10 @@ interface Tagged {
   readonly hostTag: number
 }
 
-/** Few homes in a table of 16 slots, so that runs grow together, wrap around and are cut. */
+/**
+ * Most keys hash to a few of the 16 slots, so that probe sequences merge, wrap around and are split
+ * by deletions.
+ */
 const tag = fc.oneof(
   fc.tuple(fc.integer({ min: 12, max: 18 }), fc.nat(5)).map(([low, high]) => low + high * 2 ** 32),
   fc.tuple(fc.nat(3), fc.nat(9)).map(([low, high]) => 1 + low + high * 16),
@@ -21,7 +27,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('delete'), tag }) },
 )
 
-/** An index over a list of tags, as a table keeps them. */
+/** Creates an index backed by a plain array in place of a member table. */
 function indexed(): { index: TagIndex; tags: Tagged[] } {
   const tags: Tagged[] = []
   const rows = {
@@ -33,7 +39,7 @@ function indexed(): { index: TagIndex; tags: Tagged[] } {
 
 const row = (tag: number): Tagged => ({ tag, hostTag: 1 })
 
-test('it finds what a Map finds, after any additions and deletions', () => {
+test('the index agrees with a Map after any insertions and deletions', () => {
   fc.assert(
     fc.property(fc.array(step, { size: '+1' }), fc.array(tag), (steps, others) => {
       const { index, tags } = indexed()
@@ -54,7 +60,7 @@ test('it finds what a Map finds, after any additions and deletions', () => {
   )
 })
 
-test('it grows over thousands, and empties again', () => {
+test('the index grows to thousands of entries and can be emptied again', () => {
   const { index, tags } = indexed()
   for (let i = 0; i < 5000; i++) tags.push(row((i + 1) * 0x10001))
   tags.forEach((_, place) => index.add(place))
@@ -63,7 +69,7 @@ test('it grows over thousands, and empties again', () => {
   expect(tags.some((key) => index.find(key.tag) !== -1)).toBe(false)
 })
 
-test('room made beforehand changes nothing of what is found', () => {
+test('reserving capacity does not change lookups', () => {
   const { index, tags } = indexed()
   tags.push(row(5), row(21), row(37))
   index.add(0)
@@ -73,7 +79,7 @@ test('room made beforehand changes nothing of what is found', () => {
   expect(tags.map((key) => index.find(key.tag))).toEqual([0, 1, 2])
 })
 
-test('nobody has tag 0, in an empty index and in a full one', () => {
+test('key 0 is never found and cannot be inserted', () => {
   const { index, tags } = indexed()
   expect(index.find(0)).toBe(-1)
   for (let key = 1; key <= 8; key++) index.add(tags.push(row(key * 16)) - 1)

@@ -1,6 +1,6 @@
 /**
- * Words and parcels: what is told of a member, what the receiver must hear whatever else there is,
- * and that every rumor fits some datagram, so that none stays for ever.
+ * Tests the content of outgoing gossip messages: what is always included for the recipient, and
+ * that every rumor fits a datagram, so that none stays queued forever.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -70,7 +70,7 @@ function factsOf(sizes: readonly number[]): Facts {
   )
 }
 
-/** Everything it tells until it has nothing more to tell. */
+/** Sends messages until the rumor queue is empty, and returns all rumors sent. */
 function allTold(it: Speaker): Rumor[] {
   const all: Rumor[] = []
   for (let sent = 0; it.rumors.pending; sent++) {
@@ -80,8 +80,8 @@ function allTold(it: Speaker): Rumor[] {
   return all
 }
 
-describe('every rumor is told some time', () => {
-  test.each([[512], [1400]])('by datagrams of %d bytes, whatever facts there are', (datagram) => {
+describe('every rumor is eventually sent', () => {
+  test.each([[512], [1400]])('in datagrams of %d bytes, for any metadata sizes', (datagram) => {
     const sizes = fc.array(fc.oneof(fc.nat(300), fc.constantFrom(255, 256, 257)), { maxLength: 12 })
     fc.assert(
       fc.property(sizes, fc.boolean(), (list, introduced) => {
@@ -99,7 +99,7 @@ describe('every rumor is told some time', () => {
     )
   })
 
-  test('small facts in full, and from the first large one on that they exist', () => {
+  test('with small metadata inline, and only the version from the first large entry on', () => {
     const it = speaker()
     it.members.setFacts(SELF, factsOf([10, 20, INLINE + 1, 30]), 4)
     it.rumors.spread(SELF, NEWS.facts, 1)
@@ -110,8 +110,8 @@ describe('every rumor is told some time', () => {
   })
 })
 
-describe('the receiver hears first', () => {
-  test('what is said of it, with who says so', () => {
+describe('an outgoing message', () => {
+  test('notifies a suspected recipient of the suspicion and its confirmations', () => {
     const it = speaker()
     it.members.set(2, 'suspect', 5, 0)
     expect(it.send({ row: 1 }).rumors).toEqual([])
@@ -126,7 +126,7 @@ describe('the receiver hears first', () => {
     expect(it.send({ row: 2, bare: true }).rumors).toEqual([claim])
   })
 
-  test('with no buddy nothing of a suspicion, but of a verdict, for it must know to come back', () => {
+  test('without the buddy system omits a suspicion of the recipient, but still reports it down', () => {
     const it = speaker(1400, undefined, false)
     it.members.set(2, 'suspect', 5, 0)
     expect(it.send({ row: 2, bare: true }).rumors).toEqual([])
@@ -134,7 +134,7 @@ describe('the receiver hears first', () => {
     expect(it.send({ row: 2, bare: true }).rumors).toMatchObject([{ state: 'down' }])
   })
 
-  test('a verdict of others that is only passed on as that verdict', () => {
+  test("forwards another node's down rumor unchanged", () => {
     const about = node(2).tag
     const passed: Claim = { kind: 'claim', about, state: 'down', incarnation: 7, accusers: [] }
     const it = speaker(1400, passed)
@@ -142,7 +142,7 @@ describe('the receiver hears first', () => {
     expect(it.send().rumors).toEqual([passed])
   })
 
-  test('who we are, with the name of the cluster, where it may not know us', () => {
+  test('introduces the sender and the cluster name on request', () => {
     const it = speaker()
     it.members.setFacts(SELF, factsOf([10]), 1)
     const { clusterName, rumors } = it.send({ introduce: true })
@@ -154,7 +154,7 @@ describe('the receiver hears first', () => {
   })
 })
 
-test('a head says who speaks, of which cluster, and how its table looks', () => {
+test('the message header carries the sender, its incarnation, the cluster and the table digest', () => {
   const it = speaker()
   it.members.set(SELF, 'alive', 6, 0)
   expect(it.send({ whoAreYou: true })).toMatchObject({
@@ -166,7 +166,7 @@ test('a head says who speaks, of which cluster, and how its table looks', () => 
   })
 })
 
-test('those gone are told with the age of their tombstone, the others without', () => {
+test('only rumors about departed members carry a tombstone age', () => {
   const it = speaker()
   it.members.set(2, 'left', 0, 1000)
   it.rumorWriter.at(8999)

@@ -1,6 +1,6 @@
 /**
- * When a tombstone may be dropped: not by age alone, but once everybody who is not one himself has
- * shown that he has it, those that are down included. Virtual time, with a floor of an hour.
+ * Tests when a member tombstone may be dropped: after a minimum age (one hour here), and only once
+ * every remaining member, including down members, has acknowledged it.
  */
 import { describe, expect, test } from '@jest/globals'
 import { SELF, type Members, type RowNumber } from '../../src/gossip/table/members.js'
@@ -15,7 +15,7 @@ interface Kept {
   readonly tombstones: Tombstones
 }
 
-/** A table where row 1 left at time 0. */
+/** Creates a table in which member 1 left at time 0. */
 function afterLeaving(size = 4): Kept {
   const members = tableOf(size)
   members.set(GONE, 'left', 0, 0)
@@ -24,7 +24,7 @@ function afterLeaving(size = 4): Kept {
   return { members, tombstones }
 }
 
-/** When each row was dropped, looking whenever it wants to until a time. */
+/** Runs every sweep up to `end` and returns the time and index of each dropped member. */
 function droppedUntil({ members, tombstones }: Kept, end: number): [number, RowNumber][] {
   const all: [number, RowNumber][] = []
   for (let now = tombstones.wakeAt; now <= end; now = tombstones.wakeAt) {
@@ -41,14 +41,14 @@ function agreeAll(members: Members): void {
 }
 
 describe('a tombstone', () => {
-  test('is kept for the floor, though everybody has it', () => {
+  test('is kept for the minimum age even if every member has acknowledged it', () => {
     const { members, tombstones } = afterLeaving()
     droppedUntil({ members, tombstones }, FLOOR / 2)
     agreeAll(members)
     expect(droppedUntil({ members, tombstones }, FLOOR * 2)).toEqual([[FLOOR, GONE]])
   })
 
-  test('is kept past the floor while one has not shown it, even one that is down', () => {
+  test('is kept past the minimum age until down members have acknowledged it too', () => {
     const { members, tombstones } = afterLeaving()
     droppedUntil({ members, tombstones }, FLOOR / 2)
     for (const row of [2, 3]) members.agree(row)
@@ -65,7 +65,7 @@ describe('a tombstone', () => {
     expect(droppedUntil(other, FLOOR * 101)).toHaveLength(1)
   })
 
-  test('does not wait for other tombstones, but for a newcomer until it has agreed', () => {
+  test('needs an acknowledgement from a new member, but not from departed members', () => {
     const { members, tombstones } = afterLeaving(3)
     expect(droppedUntil({ members, tombstones }, FLOOR)).toEqual([])
     members.set(2, 'replaced', 0, FLOOR + 1)
@@ -76,7 +76,7 @@ describe('a tombstone', () => {
     expect(droppedUntil({ members, tombstones }, FLOOR * 1.2)).toHaveLength(1)
   })
 
-  test('is kept for one that comes back after the floor: it may have missed it', () => {
+  test('is kept for a member that recovers after the minimum age and may have missed it', () => {
     const { members, tombstones } = afterLeaving(3)
     members.set(2, 'down', 0, 0)
     expect(droppedUntil({ members, tombstones }, FLOOR * 2)).toEqual([])
@@ -84,7 +84,7 @@ describe('a tombstone', () => {
     expect(droppedUntil({ members, tombstones }, FLOOR * 3)).toEqual([])
   })
 
-  test('past the floor takes no part in comparisons any more', () => {
+  test('is excluded from digests after the minimum age', () => {
     const { members, tombstones } = afterLeaving()
     droppedUntil({ members, tombstones }, FLOOR - 1)
     expect(members.isRetired(GONE)).toBe(false)
@@ -92,7 +92,7 @@ describe('a tombstone', () => {
     expect(members.isRetired(GONE)).toBe(true)
   })
 
-  test('that was agreed to before it was made proves nothing', () => {
+  test('is not covered by acknowledgements that predate it', () => {
     const members = tableOf(3)
     agreeAll(members)
     members.set(GONE, 'left', 0, 0)
@@ -103,12 +103,12 @@ describe('a tombstone', () => {
     expect(droppedUntil({ members, tombstones }, FLOOR * 4)).toHaveLength(1)
   })
 
-  test('of a member that came back and left again is agreed to anew', () => {
+  test('of a member that rejoined and left again needs new acknowledgements', () => {
     const { members, tombstones } = afterLeaving()
     const look = tombstones.wakeAt
     tombstones.take(look)
     agreeAll(members)
-    // Both before the next look, while the last member hears nothing.
+    // The member rejoins and leaves between two sweeps, while member 3 is down.
     const identity = node(GONE, { generation: 2000 })
     members.set(3, 'down', 0, look + 1)
     members.renew(GONE, { identity, state: 'alive', incarnation: 0 }, look + 2)
@@ -120,7 +120,7 @@ describe('a tombstone', () => {
   })
 })
 
-test('bans are for ever, and those down are no tombstones', () => {
+test('banned members and down members are never dropped', () => {
   const { members, tombstones } = afterLeaving(5)
   members.set(1, 'removed', 0, 0)
   members.set(2, 'replaced', 0, 0)
@@ -130,7 +130,7 @@ test('bans are for ever, and those down are no tombstones', () => {
   expect(droppedUntil({ members, tombstones }, FLOOR * 200)).toEqual([])
 })
 
-test('nothing is looked at before it begins, then a sixtieth of the floor apart', () => {
+test('sweeps begin after start and run every sixtieth of the minimum age', () => {
   const tombstones = new Tombstones(FLOOR, tableOf(2), { settled: true }, { any: false })
   expect(tombstones.wakeAt).toBe(Infinity)
   tombstones.start(1000)

@@ -1,6 +1,6 @@
 /**
- * The watch in virtual time: it speaks when things have settled, says of many changes what remains
- * of them, gives one cut the same name at every node, and tells of a conflict once.
+ * Tests the debounced membership events in virtual time: view changes, cuts (groups of members that
+ * failed together), and name or address conflicts.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -16,7 +16,7 @@ const settings = { viewQuiet: 1500, cutQuiet: 2500 }
 interface Watched {
   readonly members: Members
   readonly watch: Watch
-  /** What is said until a time, with when. */
+  /** Advances time to `end` and returns the emitted events with their times. */
   readonly until: (end: number) => [number, GossipEvent][]
 }
 
@@ -36,8 +36,8 @@ function watched(members = tableOf(12)): Watched {
 
 const ids = (...numbers: number[]): string[] => numbers.map((number) => node(number).hostId).sort()
 
-describe('a view', () => {
-  test('is told when it has been the same for the quiet window, with all that changed', () => {
+describe('view.changed', () => {
+  test('is emitted after the debounce window, with all accumulated changes', () => {
     const { watch, until } = watched()
     watch.joined(node(1), 0)
     watch.joined(node(2), 1000)
@@ -47,7 +47,7 @@ describe('a view', () => {
     ])
   })
 
-  test('is not told when what changed changed back', () => {
+  test('is not emitted if the changes cancel out', () => {
     const { watch, until } = watched()
     watch.joined(node(1), 0)
     watch.gone(node(1), 'left', 100)
@@ -56,7 +56,7 @@ describe('a view', () => {
     expect(until(99999)).toEqual([])
   })
 
-  test('has the restarted among those who came, and misses them if they then leave', () => {
+  test('lists restarted members as joined, or as gone if they then leave', () => {
     const { watch, until } = watched()
     watch.renewed(node(1), 0)
     watch.renewed(node(2), 0)
@@ -67,7 +67,7 @@ describe('a view', () => {
     expect(until(9999)).toMatchObject([[1900, { joined: ids(1), gone: ids(2) }]])
   })
 
-  test('has those who were gone for a moment and came back restarted', () => {
+  test('lists members that briefly went away and came back restarted as joined', () => {
     const { watch, until } = watched()
     const again = (number: number): Identity => ({
       ...node(number),
@@ -85,7 +85,7 @@ describe('a view', () => {
     expect(until(9999)).toMatchObject([[2300, { joined: ids(1, 2), gone: [] }]])
   })
 
-  test('waits for no more than twenty windows while changes go on', () => {
+  test('is delayed by at most twenty windows under constant churn', () => {
     const { watch, until } = watched()
     const said: number[] = []
     for (let now = 0; now < 40000; now += 1000) {
@@ -98,7 +98,7 @@ describe('a view', () => {
 })
 
 describe('a cut', () => {
-  test('is all that fell, told when the verdicts have been the same for the stable window', () => {
+  test('contains all members that went down, and is emitted once that set is stable', () => {
     const { watch, until } = watched()
     watch.gone(node(5), 'down', 0)
     watch.gone(node(3), 'down', 2000)
@@ -106,7 +106,7 @@ describe('a cut', () => {
     expect(cuts).toMatchObject([[4500, { members: [node(3), node(5)] }]])
   })
 
-  test('is none when those who fell came back, or had left, or were removed', () => {
+  test('is not emitted if its members recovered, left or were removed', () => {
     const { watch, until } = watched()
     for (const number of [1, 2, 3]) watch.gone(node(number), 'down', 0)
     watch.joined(node(1), 2499)
@@ -115,7 +115,7 @@ describe('a cut', () => {
     expect(until(99999).map(([, { kind }]) => kind)).toEqual(['view.changed'])
   })
 
-  test('has the same id wherever and in whatever order they were seen to fall', () => {
+  test('has the same ID regardless of the order in which its members went down', () => {
     const fallen = fc.uniqueArray(fc.nat(200), { minLength: 1, maxLength: 12 })
     const both = fallen.chain((numbers) =>
       fc.tuple(fc.constant(numbers), fc.shuffledSubarray(numbers, { minLength: numbers.length })),
@@ -133,7 +133,7 @@ describe('a cut', () => {
     )
   })
 
-  test('of others, or of another generation of the same, has another id', () => {
+  test('has a different ID for different members or generations', () => {
     const ids = [
       cutId([node(1)]),
       cutId([node(2)]),
@@ -145,7 +145,7 @@ describe('a cut', () => {
     for (const id of ids) expect(id).toMatch(/^[0-9a-f]{16}$/)
   })
 
-  test('after a stall waits for the window again', () => {
+  test('is postponed by a process pause', () => {
     const { watch, until } = watched()
     watch.gone(node(1), 'down', 0)
     watch.shift(60000)
@@ -159,7 +159,7 @@ describe('a conflict', () => {
     return watchOf.until(now + 5000).map(([, event]) => event)
   }
 
-  test('of names or addresses is told once while it lasts, and again when it comes back', () => {
+  test('of names or addresses is reported once, and again if it recurs', () => {
     const it = watched(tableOf(2))
     const twin = node(7, { name: 'n1', address: node(0).address })
     it.members.add({ identity: twin, state: 'alive', incarnation: 0 }, 0)
@@ -175,7 +175,7 @@ describe('a conflict', () => {
     expect(joinedBy(it, 7, 30000).slice(1)).toEqual(conflicts)
   })
 
-  test('is also seen where only the node itself has the name', () => {
+  test("with the local node's own name is reported", () => {
     const it = watched(tableOf(1))
     it.members.add({ identity: node(1, { name: 'n0' }), state: 'alive', incarnation: 0 }, 0)
     expect(it.members.identity(SELF).name).toBe('n0')

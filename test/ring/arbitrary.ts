@@ -1,4 +1,4 @@
-/** Rings, replications and tokens by chance for property tests. */
+/** fast-check generators for tokens, token assignments and replication strategies. */
 import fc from 'fast-check'
 import type { TokenClaim } from '../../src/ring/member.js'
 import { network, simple, type Replication } from '../../src/ring/replication.js'
@@ -10,7 +10,7 @@ export function token(text: string | number | bigint): Token {
   return read
 }
 
-/** Half of them small and close together, so that borders, clashes and neighbours are met. */
+/** Half of the tokens are near zero, to produce collisions and adjacent tokens. */
 export const anyToken: fc.Arbitrary<Token> = fc
   .oneof(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), fc.bigInt({ min: -30n, max: 30n }))
   .map(token)

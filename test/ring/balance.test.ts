@@ -1,6 +1,7 @@
 /**
- * Balance as promised: growing from 6 to 100 nodes no node holds more than 1.05 of its rack's mean, and after half of
- * the nodes left a rebalance brings that to 1.05 again with at most 1.3 times the data that must move.
+ * Tests the balance guarantees. While a ring grows from 6 to 100 nodes, no node owns more than 1.05
+ * times its rack's mean. After half of the nodes leave, a rebalance restores 1.05 and moves at most
+ * 1.3 times the minimum amount of data.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -22,7 +23,7 @@ import { anyClaims, anyReplication, token } from './arbitrary.js'
 
 const RF3 = network({ dc1: 3 })
 
-/** Of which rings are grown; each size of each costs as much as all before it. */
+/** Seeds for token allocation. Few are used, because growing a ring is slow. */
 const SEEDS = sample(['a', 'b'], ['a'])
 const LARGEST = sample(100, 48)
 
@@ -34,7 +35,9 @@ function join(ring: Ring, joiner: Member, seed: string): Ring {
   return ring.with({ ...joiner, tokens: allocate(ring, RF3, { joiner }, seed) })
 }
 
-/** Rings of every size by racks and seed; growing them is most of the work here. */
+/**
+ * Rings of every size, by rack count and seed. Cached because growing them dominates the run time.
+ */
 const grown = new Map<string, Ring[]>()
 
 function grow(size: number, racks: number, seed: string): Ring {
@@ -49,7 +52,7 @@ function imbalance(ring: Ring): number {
   return imbalanceOf(new Placement(ring, RF3))
 }
 
-describe('growing one by one, 16 tokens, RF 3', () => {
+describe('token allocation for nodes that join one at a time (16 tokens, RF 3)', () => {
   const kinds = [
     ['no racks', 1],
     ['three racks', 3],
@@ -103,7 +106,7 @@ describe('growing one by one, 16 tokens, RF 3', () => {
   })
 })
 
-test('a new datacenter gets all its tokens at once, nearly even, and takes none that is taken', () => {
+test('a new datacenter allocated at once is balanced and has no token collisions', () => {
   const ring = grow(9, 3, 'a')
   const both = network({ dc1: 3, dc2: 3 })
   const joiners = [20, 21, 22, 23, 24, 25].map((n) => ({ joiner: memberNumber(n, 3, 'dc2') }))
@@ -115,36 +118,39 @@ test('a new datacenter gets all its tokens at once, nearly even, and takes none 
   for (const { ratio } of groups) expect(ratio).toBeLessThan(1.001)
 })
 
-describe('after half of the nodes left', () => {
+describe('rebalancing after half of the nodes left', () => {
   const cases = [1, 3].flatMap((racks) =>
     sample([12, 18, 24, 48, 96], [12, 24, 48]).flatMap((size) =>
       SEEDS.map((seed) => [size, racks, seed] as const),
     ),
   )
-  test.each(cases)('%i nodes, %i racks, seed %s', (size, racks, seed) => {
-    const ring = halve(grow(size, racks, seed), seed)
-    const plan = rebalance(ring, RF3)
-    expect(plan.after).toBeLessThanOrEqual(1.0501)
-    expect(plan.moved).toBeLessThanOrEqual(plan.unavoidable * 1.3)
-    expect(imbalance(plan.ring)).toBe(plan.after)
-    const claims = ring.claims().map((claim) => {
-      const moves = plan.moves.filter(({ id }) => id === claim.id)
-      const tokens = claim.tokens.map((token) => {
-        const move = moves.find(({ from }) => formatToken(from) === formatToken(token))
-        return move === undefined ? token : move.to
+  test.each(cases)(
+    'restores the balance with little data movement (%i nodes, %i racks, seed %s)',
+    (size, racks, seed) => {
+      const ring = halve(grow(size, racks, seed), seed)
+      const plan = rebalance(ring, RF3)
+      expect(plan.after).toBeLessThanOrEqual(1.0501)
+      expect(plan.moved).toBeLessThanOrEqual(plan.unavoidable * 1.3)
+      expect(imbalance(plan.ring)).toBe(plan.after)
+      const claims = ring.claims().map((claim) => {
+        const moves = plan.moves.filter(({ id }) => id === claim.id)
+        const tokens = claim.tokens.map((token) => {
+          const move = moves.find(({ from }) => formatToken(from) === formatToken(token))
+          return move === undefined ? token : move.to
+        })
+        return { ...claim, tokens }
       })
-      return { ...claim, tokens }
-    })
-    expect(Ring.of(claims).tokens).toEqual(plan.ring.tokens)
-  })
+      expect(Ring.of(claims).tokens).toEqual(plan.ring.tokens)
+    },
+  )
 
-  test('a level ring is left alone, with the reason', () => {
+  test('leaves a balanced ring unchanged and gives the reason', () => {
     const plan = rebalance(grow(12, 3, 'a'), RF3)
     expect(plan.moves).toEqual([])
     expect(plan.reason).toMatch(/within 1\.050$/)
   })
 
-  test('single tokens are levelled too, through third nodes', () => {
+  test('also balances nodes that have a single token', () => {
     const claims = [0, 1, 2, 3, 4].map((n) => ({
       ...memberNumber(n, 1),
       tokens: [{ hi: n * n * 1000, lo: 0 }],
@@ -171,36 +177,39 @@ test.each([
   [2, 7, 3],
   [5, 11, 3],
   [4, 6, 5],
-])('shares carried along equal a recount (%i racks, %i nodes, RF %i)', (racks, size, copies) => {
-  const random = Random.from(7)
-  const nodes = Array.from({ length: size }, (_, i) => memberNumber(i, racks))
-  const tokens = emptySorted(size * 2)
-  tokens.owners.forEach((_, i) => {
-    const { hi, lo } = stepFrom({ hi: -0x80000000, lo: 0 }, (i + 0.5) / (size * 2))
-    tokens.hi[i] = hi
-    tokens.lo[i] = lo
-    tokens.owners[i] = i % size
-  })
-  const zone = new Zone(nodes, copies, tokens, 100)
-  const anyToken = (): number => {
-    let token = zone.first
-    for (let steps = random.int(zone.size); steps > 0; steps--) token = at(zone.next, token)
-    return token
-  }
-  const effect = newEffect()
-  for (let step = 0; step < 100; step++) {
-    const [gap, node] = [anyToken(), random.int(size)]
-    const width = at(zone.widths, gap) * random.between(0, 1)
-    zone.weigh(effect, gap, node)
-    zone.insert(gap, node, { hi: step, lo: step }, width, effect)
-    if (step % 2 === 1) zone.remove(anyToken(), effect)
-    const carried = [...zone.loads]
-    zone.recount()
-    carried.forEach((load, i) => expect(load).toBeCloseTo(zone.loads[i] ?? 0, 9))
-  }
-})
+])(
+  'incrementally updated ownership matches a recomputation (%i racks, %i nodes, RF %i)',
+  (racks, size, copies) => {
+    const random = Random.from(7)
+    const nodes = Array.from({ length: size }, (_, i) => memberNumber(i, racks))
+    const tokens = emptySorted(size * 2)
+    tokens.owners.forEach((_, i) => {
+      const { hi, lo } = stepFrom({ hi: -0x80000000, lo: 0 }, (i + 0.5) / (size * 2))
+      tokens.hi[i] = hi
+      tokens.lo[i] = lo
+      tokens.owners[i] = i % size
+    })
+    const zone = new Zone(nodes, copies, tokens, 100)
+    const anyToken = (): number => {
+      let token = zone.first
+      for (let steps = random.int(zone.size); steps > 0; steps--) token = at(zone.next, token)
+      return token
+    }
+    const effect = newEffect()
+    for (let step = 0; step < 100; step++) {
+      const [gap, node] = [anyToken(), random.int(size)]
+      const width = at(zone.widths, gap) * random.between(0, 1)
+      zone.weigh(effect, gap, node)
+      zone.insert(gap, node, { hi: step, lo: step }, width, effect)
+      if (step % 2 === 1) zone.remove(anyToken(), effect)
+      const carried = [...zone.loads]
+      zone.recount()
+      carried.forEach((load, i) => expect(load).toBeCloseTo(zone.loads[i] ?? 0, 9))
+    }
+  },
+)
 
-test('the tokens of a joiner are in order, wherever the ring begins', () => {
+test('allocated tokens are sorted and distinct for any ring', () => {
   const count = fc.integer({ min: 1, max: 20 })
   fc.assert(
     fc.property(anyClaims(), anyReplication, count, (claims, copies, wanted) => {
@@ -212,7 +221,7 @@ test('the tokens of a joiner are in order, wherever the ring begins', () => {
   )
 })
 
-test('a ring that the moves found would make less even is left alone', () => {
+test('a rebalance moves nothing if the best moves found would worsen the balance', () => {
   const tokens = [
     ['-3641979273830584823'],
     ['-469288782026181367', '-23'],

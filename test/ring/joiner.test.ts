@@ -1,6 +1,7 @@
 /**
- * A joiner's tokens are worked out by every voter by itself: a build that comes to others refuses what members of
- * released builds propose. The digests are those of the first release, of the tokens in order, as a record has them.
+ * Tests that token allocation stays compatible. Each ring voter recomputes a joining node's tokens,
+ * so a build with different results would reject proposals from released builds. The digests are of
+ * the sorted tokens that the first release allocates.
  */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
@@ -25,7 +26,7 @@ function wanted(n: number, count: number, racks: number): TokenRequest {
 }
 
 test.each(released)(
-  'two join %i nodes of %i tokens in %i racks: to the last bit where released builds put them',
+  'two nodes that join %i nodes with %i tokens in %i racks get the same tokens as in released builds',
   (nodes, count, racks, digest) => {
     const claims = Array.from({ length: nodes }, (_, n) => {
       const { joiner } = wanted(n, count, racks)
@@ -44,7 +45,7 @@ test.each(released)(
 )
 
 test.each([64, 512])(
-  '%i tokens for each node, chosen among few places, are nearly as even',
+  'with %i tokens per node, allocation from a reduced candidate set stays within 1.03',
   (count) => {
     let ring = Ring.of([])
     for (let n = 0; n < 9; n++) {
@@ -55,7 +56,7 @@ test.each([64, 512])(
   },
 )
 
-test('fewer tokens are chosen among all places', () => {
+test('with 32 tokens per node, the candidate set is not reduced', () => {
   const ring = Ring.of([{ ...wanted(0, 32, 1).joiner, tokens: randomTokens(Ring.of([]), 32, '') }])
   const next = wanted(1, 32, 1)
   expect(allocate(ring, RF3, next, '', true)).toEqual(allocate(ring, RF3, next))

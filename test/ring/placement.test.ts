@@ -1,4 +1,7 @@
-/** Replicas against the published cases of Cassandra and three drivers, and the laws of racks. */
+/**
+ * Tests replica placement against the published test cases of Cassandra and three drivers, and
+ * against rack-awareness properties.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -53,7 +56,10 @@ interface Node {
   readonly tokens: readonly string[]
 }
 
-/** The nodes, and how the case's own tokens stand among ours: only their order matters. */
+/**
+ * Builds the nodes of a test case, and a function that converts its tokens. Tokens of other
+ * partitioners are mapped by rank, since only their order matters.
+ */
 function layOut(one: Case): { claims: TokenClaim[]; place: (text: string) => Token } {
   const nodes = one.generate === undefined ? one.nodes : generated(one)
   if (one.partitioner === undefined) {
@@ -99,12 +105,12 @@ function named(one: Case, placement: Placement, at: Token): string[] {
   return one.ordered ? names : names.sort()
 }
 
-describe('published cases', () => {
+describe('replica placement in published cases', () => {
   test.each(cases)('$name ($source)', (one) => {
     const { claims, place } = layOut(one)
     const placement = new Placement(Ring.of(claims), replicationOf(one))
     for (const [key, all] of Object.entries({ ...one.expect, ...one.expect_keys })) {
-      // Every copy is a full one here.
+      // Transient replicas are treated as full replicas.
       const names = all.map((name) => name.replace(' (transient)', ''))
       expect(named(one, placement, place(key))).toEqual(one.ordered ? names : names.sort())
     }
@@ -133,7 +139,10 @@ describe('published cases', () => {
   })
 })
 
-/** Ranges a node is primary and replica of, where all nodes have equally many. */
+/**
+ * Returns the number of primary and replica ranges per node, assuming that all nodes have equally
+ * many.
+ */
 function rangeCounts({ ring, width }: Placement): Record<string, number> {
   const nodes = ring.members.length
   return {
@@ -142,8 +151,8 @@ function rangeCounts({ ring, width }: Placement): Record<string, number> {
   }
 }
 
-describe('options', () => {
-  test('are refused as in Cassandra', () => {
+describe('replication options', () => {
+  test('are rejected with the same messages as in Cassandra', () => {
     const network = readReplication('NetworkTopologyStrategy', { replication_factor: 3 })
     expect(JSON.stringify(network)).toContain('replication_factor should not appear')
     expect(JSON.stringify(readReplication('SimpleStrategy', {}))).toContain(
@@ -151,13 +160,19 @@ describe('options', () => {
     )
   })
 
-  test.each(['3/', 'a/1', 'a', '3/a', '-1', '', '3/3', 2.5, null])('%j is no factor', (factor) => {
-    expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('refused')
-  })
+  test.each(['3/', 'a/1', 'a', '3/a', '-1', '', '3/3', 2.5, null])(
+    '%j is not a valid replication factor',
+    (factor) => {
+      expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('refused')
+    },
+  )
 
-  test.each(['3', '3/1', 3, 0])('%j is a factor (python ReplicationFactor tests)', (factor) => {
-    expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('replication')
-  })
+  test.each(['3', '3/1', 3, 0])(
+    '%j is a valid replication factor (python ReplicationFactor tests)',
+    (factor) => {
+      expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('replication')
+    },
+  )
 
   test('an empty ring has no replicas and no error (SimpleStrategyTest)', () => {
     const placement = new Placement(Ring.of([]), replicate('SimpleStrategy', 3))
@@ -173,7 +188,7 @@ function replicate(strategy: 'SimpleStrategy', rf: number): Replication {
 
 const dc1 = { dc: 'dc1', rack: 'r1' }
 
-/** Cassandra's rule once more, in the plainest form. */
+/** A naive reference implementation of Cassandra's replica placement. */
 function byHand(ring: Ring, replication: Replication, from: Token): string[] {
   const order = Array.from({ length: ring.size }, (_, i) =>
     ring.ownerAt((ring.find(from) + i) % ring.size),
@@ -199,8 +214,8 @@ function byHand(ring: Ring, replication: Replication, from: Token): string[] {
   return nodes.filter((node) => chosen.has(node)).map(({ id }) => id)
 }
 
-describe('laws', () => {
-  test('replicas are those of the rule written by hand', () => {
+describe('replica placement properties', () => {
+  test('replicas match the reference implementation', () => {
     fc.assert(
       fc.property(anyClaims(), anyReplication, anyToken, (claims, replication, from) => {
         const ring = Ring.of(claims)
@@ -211,7 +226,7 @@ describe('laws', () => {
     )
   })
 
-  test('replicas are distinct, and on distinct racks while there are racks', () => {
+  test('replicas are distinct, and span as many racks as possible', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), anyReplication, anyToken, (claims, replication, from) => {
         const ring = Ring.of(claims)
@@ -230,7 +245,7 @@ describe('laws', () => {
     )
   })
 
-  test('the whole table agrees with single look-ups, and shares sum to the copies', () => {
+  test('the placement table matches single lookups, and ownership sums to the replication factor', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), anyReplication, (claims, replication) => {
         const placement = new Placement(Ring.of(claims), replication)
@@ -248,7 +263,7 @@ describe('laws', () => {
   })
 })
 
-test('half a copy is refused: no walk would ever find it', () => {
+test('a fractional replication factor throws', () => {
   const ring = Ring.of(
     ['1', '2', '3'].map((id) => ({ id, dc: 'd', rack: 'r', tokens: [token(id)] })),
   )

@@ -1,4 +1,7 @@
-/** Topology files, good and bad; what-if plans; warnings; pictures that have the same bytes every time. */
+/**
+ * Tests offline ring planning: topology file validation, what-if plans, warnings and deterministic
+ * rendering.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../src/base/quantity.js'
@@ -40,7 +43,7 @@ function planned(given: unknown, ...changes: WhatIf[]): Plan {
 }
 
 describe('a topology file', () => {
-  test('that is good is read, and the examples are', () => {
+  test('is parsed if valid, as are the bundled examples', () => {
     expect(topology(good).nodes.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
     for (const name of ['three-racks', 'two-datacenters']) {
       const file = new URL(`../../examples/topologies/${name}.json`, import.meta.url)
@@ -48,7 +51,7 @@ describe('a topology file', () => {
     }
   })
 
-  test('tells every problem with its place', () => {
+  test('reports every problem with its path', () => {
     const bad = {
       stratgy: 1,
       strategy: 'NetworkTopologyStrategy',
@@ -81,11 +84,11 @@ describe('a topology file', () => {
     ['a number for datacenters', { ...good, replication: 3 }, 'replication'],
     ['a node without tokens', { ...good, nodes: [node('a', 'r')] }, 'nodes[0].tokens'],
     ['a million tokens', { ...good, nodes: [{ ...node('a', 'r'), tokens: million() }] }, 'nodes'],
-  ])('with %s is refused', (_, given, place) => {
+  ])('with %s is rejected', (_, given, place) => {
     expect(problems(given)[0]?.place).toBe(place)
   })
 
-  test('with SimpleStrategy takes a number', () => {
+  test('with SimpleStrategy accepts a plain number as replication', () => {
     const read = topology({ ...good, strategy: 'SimpleStrategy', replication: 3 })
     expect(read.replication).toEqual({ kind: 'simple', factor: { all: 3, transient: 0 } })
   })
@@ -96,7 +99,7 @@ describe('rebalancing a topology', () => {
     return { strategy: 'SimpleStrategy', replication, nodes }
   }
 
-  test('that no moves make more even leaves it alone', () => {
+  test('moves nothing if no move improves the balance', () => {
     const normal = ['-8743756690938326700', '-5829171127292217800', '1964578243850067075']
     const nodes = [
       { name: 'small', weight: 0.25, tokens: ['-1909238011628938425'] },
@@ -107,7 +110,7 @@ describe('rebalancing a topology', () => {
     expect({ moved, after: imbalance.after }).toEqual({ moved: 0, after: imbalance.before })
   })
 
-  test('with tokens side by side gives no token to two nodes', () => {
+  test('with adjacent tokens never assigns one token to two nodes', () => {
     const spread = [
       ...['558446357828861952', '1116892711362756608', '1675339064896651264'],
       ...['2233785418430545920', '2792231771964440576', '3350678125498335232'],
@@ -135,7 +138,7 @@ function million(): string[] {
 describe('a plan', () => {
   const joins: WhatIf = { kind: 'add', member: { id: 'd', dc: 'dc1', rack: 'r2' } }
 
-  test('of a join moves data to the joiner alone, and the sums agree', () => {
+  test('for a join streams only to the joining node, and sent and received totals match', () => {
     const plan = planned(good, joins)
     expect(plan.nodes.find(({ member }) => member.id === 'd')?.before).toBeUndefined()
     expect(plan.flows.every(({ to }) => to.id === 'd')).toBe(true)
@@ -145,14 +148,14 @@ describe('a plan', () => {
     expect(sent).toBeCloseTo(plan.moved, 12)
   })
 
-  test('of a replacement moves all of the old node to the new one and nothing else', () => {
+  test("for a replacement streams exactly the old node's data to the new node", () => {
     const plan = planned(good, { kind: 'replace', name: 'b', by: 'z' })
     const old = plan.nodes.find(({ member }) => member.id === 'b')
     expect(plan.flows).toHaveLength(1)
     expect(plan.moved).toBeCloseTo(old?.before?.effective ?? 0, 12)
   })
 
-  test('of more copies, another rack, a leave, a rebalance', () => {
+  test('covers a higher replication factor, a rack change, a removal and a rebalance', () => {
     const more = planned(good, { kind: 'copies', dc: 'dc1', factor: { all: 3, transient: 0 } })
     expect(more.moved).toBeCloseTo(1, 12)
     expect(planned(good, { kind: 'rack', name: 'c', rack: 'r2' }).moved).toBeGreaterThan(0)
@@ -168,12 +171,12 @@ describe('a plan', () => {
     [{ kind: 'add', member: { id: 'a', dc: 'dc1', rack: 'r' } }, /a is already in the ring/],
     [{ kind: 'copies', dc: 'dc9', factor: { all: 1, transient: 0 } }, /no node is in dc9/],
     [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }, /DC=FACTOR/],
-  ])('of %j is refused', (change, says) => {
+  ])('for %j is rejected', (change, says) => {
     const result = planChange(topology(good), [change])
     expect(result.kind === 'refused' && result.says).toMatch(says)
   })
 
-  test('warns of what is allowed but unwise', () => {
+  test('warns about valid but risky topologies', () => {
     const kinds = (given: unknown): string[] =>
       warningsOf(placementOf(topology(given))).map(({ kind }) => kind)
     expect(kinds({ ...good, replication: { dc1: 4 } })).toContain('rf-unreachable')
@@ -192,7 +195,7 @@ describe('a plan', () => {
   const said = (given: unknown): string[] =>
     warningsOf(placementOf(topology(given))).map(({ says }) => says)
 
-  test('calls no rack the largest where all have as many nodes', () => {
+  test('does not call any rack the largest if all have the same size', () => {
     const nodes = ['0', '1', '2'].map((place) => node(`n${place}`, `r${place}`, place))
     const late = node('n3', 'r3', '6917529027641081856')
     expect(said({ ...good, nodes: [...nodes, late], replication: { dc1: 2 } })).toContainEqual(
@@ -200,7 +203,7 @@ describe('a plan', () => {
     )
   })
 
-  test('advises no rebalance where a heavy node has all data, and the others are even', () => {
+  test('does not advise a rebalance if a high-weight node holds all data and the others are balanced', () => {
     const step = 2n ** 64n / 6n
     const nodes = ['a', 'b', 'c'].map((name, i) =>
       node(name, 'r', String(BigInt(i - 1) * 2n * step)),
@@ -220,42 +223,42 @@ describe('a plan', () => {
   })
 })
 
-describe('pictures', () => {
+describe('plan rendering', () => {
   const plan = planned(good, { kind: 'add', member: { id: '<d&>', dc: 'dc1', rack: 'r2' } })
 
-  test('are the same bytes for the same plan, with an arc for every range and transfer', () => {
+  test('is deterministic, with one arc per range and per transfer', () => {
     const svg = drawPlan(plan)
     expect(drawPlan(plan)).toBe(svg)
     const arcs = svg.match(/<circle/g) ?? []
     expect(arcs).toHaveLength(1 + plan.after.ring.size + plan.transfers.length)
   })
 
-  test('escape names', () => {
+  test('escapes names in HTML', () => {
     const page = pageOf(plan, 'a <b>', { data: 1e12, rate: 5e7 })
     expect(page).toContain('&lt;d&amp;&gt;')
     expect(page).not.toContain('<d&>')
     expect(page).toContain('<title>a &lt;b&gt;</title>')
   })
 
-  test('of nothing moving say so', () => {
+  test('states that no data is streamed if nothing moves', () => {
     const placement = placementOf(topology(good))
     expect(drawPlan(compare(placement, placement))).toContain('No data is streamed.')
   })
 
-  test('of the terminal show who owns what', () => {
+  test("shows each node's ranges in the terminal chart", () => {
     const quarters = ['-4611686018427387904', '0', '4611686018427387904', '9223372036854775807']
     const nodes = quarters.map((token, i) => node(`n${i}`, 'r', token))
     const rows = stripOf(placementOf(topology({ ...good, nodes })).ring, 8)
     expect(rows).toEqual(['██      ', '  ██    ', '    ██  ', '      ██'])
   })
 
-  test('sizes and times are in words', () => {
+  test('formats sizes and durations with units', () => {
     expect([0, 1023, 1536, 5e12].map(formatBytes)).toEqual(['0 B', '1023 B', '1.5 KiB', '4.5 TiB'])
     expect([12, 75, 7500].map(formatSeconds)).toEqual(['12 s', '1 min 15 s', '2 h 5 min'])
   })
 })
 
-test('a node beyond the most that can be planned is refused', () => {
+test('adding a node beyond the limit of 65535 is rejected', () => {
   const nodes = Array.from({ length: 65_535 }, (_, i) => ({ name: `n${i}`, tokens: [i] }))
   const full = topology({ strategy: 'SimpleStrategy', replication: 1, nodes })
   const member = { id: 'one more', dc: 'dc1', rack: 'rack1' }

@@ -1,4 +1,4 @@
-/** The ring against a linear scan, and the laws of members that come and go. */
+/** Tests token lookup against a linear scan, and properties of joins and leaves. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { readFileSync } from 'node:fs'
@@ -19,7 +19,7 @@ const TokenOwnership = v.object({
   }),
 })
 
-/** The first token at or after, else the least: as one would do it by hand. */
+/** Reference lookup: the owner of the first token at or after the given one, wrapping around. */
 function scan(claims: readonly TokenClaim[], wanted: Token): string | undefined {
   const all = claims
     .flatMap(({ id, tokens }) => tokens.map((own) => ({ id, own })))
@@ -27,7 +27,7 @@ function scan(claims: readonly TokenClaim[], wanted: Token): string | undefined 
   return (all.find(({ own }) => compareTokens(own, wanted) >= 0) ?? all[0])?.id
 }
 
-/** A ring as text, to be compared. */
+/** Returns a plain representation of a ring for equality checks. */
 function shown(ring: Ring): unknown {
   const tokens = Array.from(ring.tokens.hi, (_, i) => [
     formatToken(ring.tokenAt(i)),
@@ -36,8 +36,8 @@ function shown(ring: Ring): unknown {
   return { members: ring.members, tokens, clashes: ring.clashes }
 }
 
-describe('owners', () => {
-  test('are those of gocql TestTokenRing_Int', () => {
+describe('token owners', () => {
+  test("match gocql's TestTokenRing_Int", () => {
     const file = new URL('./vectors/replica-placement-published.json', import.meta.url)
     const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
     const { tokens, owner_of } = v.parse(TokenOwnership, text).token_ownership
@@ -56,7 +56,7 @@ describe('owners', () => {
     )
   })
 
-  test('of a key are those of its token, and a range holds exactly its keys', () => {
+  test('are the same for a key and its token, and exactly one range contains the token', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), fc.string(), (claims, key) => {
         const ring = Ring.of(claims)
@@ -70,7 +70,7 @@ describe('owners', () => {
     )
   })
 
-  test('of tokens close together, more than a linear step apart, are found too', () => {
+  test('are found among 1,000 densely packed tokens', () => {
     const tokens = Array.from({ length: 1000 }, (_, i) => token(i * 3))
     const ring = Ring.of([{ id: 'a', ...place, tokens }])
     for (const i of [0, 1, 2, 500, 997, 999]) {
@@ -80,7 +80,7 @@ describe('owners', () => {
     expect(ring.find(token(2998))).toBe(0)
   })
 
-  test('of an empty ring are nobody', () => {
+  test('are undefined in an empty ring', () => {
     const ring = Ring.of([])
     expect(ring.ownerOf(token(5))).toBeUndefined()
     expect(ring.size).toBe(0)
@@ -98,7 +98,7 @@ describe('a ring', () => {
     )
   })
 
-  test('after a leave is the ring that never had the member', () => {
+  test('after a leave equals a ring that never had the member', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), fc.nat(), (claims, n) => {
         const gone = claims[n % claims.length]?.id ?? ''
@@ -108,7 +108,7 @@ describe('a ring', () => {
     )
   })
 
-  test('gives its claims back', () => {
+  test('can be rebuilt from its token assignments', () => {
     fc.assert(
       fc.property(anyClaims(), (claims) => {
         const ring = Ring.of(claims)
@@ -117,7 +117,7 @@ describe('a ring', () => {
     )
   })
 
-  test('changes no owner but to and from the member that moves (minimal disruption)', () => {
+  test('reassigns tokens only to the joining member (minimal disruption)', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), anyToken, (claims, wanted) => {
         const [joiner, ...others] = claims
@@ -129,7 +129,7 @@ describe('a ring', () => {
     )
   })
 
-  test('gives a token that two claim to the first id, says so, and gives it back', () => {
+  test('gives a contested token to the lowest ID, reports the collision, and reassigns it if the winner leaves', () => {
     const a = { id: 'a', ...place, tokens: [token(1), token(9)] }
     const b = { id: 'b', ...place, tokens: [token(1), token(5)] }
     const ring = Ring.of([b, a])
@@ -143,7 +143,7 @@ describe('a ring', () => {
     expect(left.tokensOf('b').map(formatToken)).toEqual(['1', '5'])
   })
 
-  test('shares sum to 1, and a single token owns everything', () => {
+  test('has ownership fractions that sum to 1', () => {
     fc.assert(
       fc.property(anyClaims({ min: 1 }), (claims) => {
         const ring = Ring.of(claims)

@@ -1,4 +1,7 @@
-/** Slides choose what a look at every border of the ring chooses, though they remember the widest. */
+/**
+ * Checks the token slider, which caches the widest boundaries, against a naive version that scans
+ * every range boundary at each step.
+ */
 import { expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -7,7 +10,10 @@ import { Slides } from '../../src/ring/slides.js'
 import { type Zone, zoneOf } from '../../src/ring/zone.js'
 
 const BAR = 1.02
-/** What slides keep of a range, and what they hold for nothing. */
+/**
+ * The slider's own constants: the fraction of a range that must remain, and the smallest
+ * significant amount.
+ */
 const [KEPT, TRIFLE] = [0.1, 1e-7]
 
 function zone(seed: number): Zone {
@@ -24,7 +30,10 @@ function zone(seed: number): Zone {
   return zoneOf(Ring.of(claims), { dc: '', rack: undefined, nodes, copies: 1 + random.int(3) })
 }
 
-/** The heaviest node gives to the lightest that it has a border with, across the widest of them. */
+/**
+ * Repeatedly shifts load from the most loaded node to its least loaded neighbour, across the
+ * boundary with the most movable width.
+ */
 function slideDumbly(zone: Zone, due: number): void {
   const { widths, loads, size } = zone
   const kept = widths.map((width) => width * KEPT)
@@ -64,14 +73,17 @@ function slideDumbly(zone: Zone, due: number): void {
   }
 }
 
-test.each(Array.from({ length: 60 }, (_, i) => i))('ring %d', (seed) => {
-  const [quick, dumb] = [zone(seed), zone(seed)]
-  const due = quick.loads.reduce((sum, load) => sum + load, 0) / quick.loads.length
-  new Slides(quick, new Float64Array(quick.loads.length).fill(due), BAR).run(1)
-  slideDumbly(dumb, due)
-  const closeTo = (values: ArrayLike<number>) =>
-    Array.from(values, (each) => expect.closeTo(each, 9))
-  expect([...quick.loads]).toEqual(closeTo(dumb.loads))
-  expect([...quick.widths]).toEqual(closeTo(dumb.widths))
-  expect(quick.widths).not.toEqual(zone(seed).widths)
-})
+test.each(Array.from({ length: 60 }, (_, i) => i))(
+  'the token slider matches the naive implementation on random ring %d',
+  (seed) => {
+    const [quick, dumb] = [zone(seed), zone(seed)]
+    const due = quick.loads.reduce((sum, load) => sum + load, 0) / quick.loads.length
+    new Slides(quick, new Float64Array(quick.loads.length).fill(due), BAR).run(1)
+    slideDumbly(dumb, due)
+    const closeTo = (values: ArrayLike<number>) =>
+      Array.from(values, (each) => expect.closeTo(each, 9))
+    expect([...quick.loads]).toEqual(closeTo(dumb.loads))
+    expect([...quick.widths]).toEqual(closeTo(dumb.widths))
+    expect(quick.widths).not.toEqual(zone(seed).widths)
+  },
+)

@@ -1,4 +1,4 @@
-/** Tokens by construction, for datacenters that have none yet. */
+/** Tests the initial token assignment for a datacenter that has no tokens yet. */
 import { expect, test } from '@jest/globals'
 import { allocateAll } from '../../src/ring/allocate.js'
 import { groupsOf, imbalanceOf } from '../../src/ring/ownership.js'
@@ -28,14 +28,17 @@ test.each([
   [12, 16, 4],
   [5, 1024, 1],
   [100, 256, 3],
-])('%i founders with %i tokens each in %i racks hold the same to 1 %%', (nodes, count, racks) => {
-  const ring = founded(alike(nodes, count), racks)
-  expect(ring.size).toBe(nodes * count)
-  expect(ring.clashes).toEqual([])
-  expect(imbalanceOf(new Placement(ring, RF3))).toBeLessThan(1.01)
-})
+])(
+  '%i initial nodes with %i tokens each in %i racks are balanced within 1 %%',
+  (nodes, count, racks) => {
+    const ring = founded(alike(nodes, count), racks)
+    expect(ring.size).toBe(nodes * count)
+    expect(ring.clashes).toEqual([])
+    expect(imbalanceOf(new Placement(ring, RF3))).toBeLessThan(1.01)
+  },
+)
 
-test('founders hold by their weight, also where one has most of the tokens', () => {
+test('initial ownership follows node weight, even if one node has most of the tokens', () => {
   const ring = founded([16, 16, 16, 16, 32, 32], 1)
   const [group] = groupsOf(new Placement(ring, RF3))
   expect(group?.ratio).toBeLessThan(1.15)
@@ -43,7 +46,7 @@ test('founders hold by their weight, also where one has most of the tokens', () 
   expect(lopsided.tokensOf('n3')).toHaveLength(200)
 })
 
-test('neighbours differ from round to round, so that many take over from one that fails', () => {
+test("a node's tokens have many different successors, so its load is spread if it fails", () => {
   const ring = founded(alike(12, 16), 1)
   const heirs = new Set<string>()
   for (let i = 0; i < ring.size; i++)
@@ -51,7 +54,7 @@ test('neighbours differ from round to round, so that many take over from one tha
   expect(heirs.size).toBeGreaterThan(5)
 })
 
-test('the same seed gives the same tokens, another seed others', () => {
+test('initial tokens are determined by the seed', () => {
   const tokens = (seed: string): unknown => founded(alike(5, 16), 1, seed).tokens
   expect(tokens('a')).toEqual(tokens('a'))
   expect(tokens('a')).not.toEqual(tokens('b'))

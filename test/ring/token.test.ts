@@ -1,4 +1,7 @@
-/** Tokens against the published values of Cassandra's drivers, and the arithmetic of the wrapped line. */
+/**
+ * Tests Murmur3 tokens against the published values of Cassandra's drivers, and wrap-around token
+ * arithmetic.
+ */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { describe, expect, test } from '@jest/globals'
@@ -13,7 +16,7 @@ const Vectors = v.object({
   vectors: v.array(v.object({ hex: v.string(), h1: v.string(), token: v.string() })),
 })
 
-/** What is used of cassandra-driver, which says nothing of the types of its inner parts. */
+/** The part of cassandra-driver's untyped internal tokenizer that is used here. */
 type Tokenizer = new () => { hash(key: Buffer): { getValue(): { toString(): string } } }
 const Driver = v.object({
   Murmur3Tokenizer: v.custom<Tokenizer>((given) => typeof given === 'function'),
@@ -28,7 +31,7 @@ const anyToken = fc
   .bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
   .map((value) => ({ value, token: tokens.parseToken(value.toString()) ?? tokens.MIN_TOKEN }))
 
-describe('the hash', () => {
+describe('the Murmur3 token hash', () => {
   test.each(vectors.published)('gives $h1 for $hex ($source)', ({ hex, h1 }) => {
     expect(tokens.formatToken(tokens.hashOf(bytesOf(hex)))).toBe(h1)
   })
@@ -38,7 +41,7 @@ describe('the hash', () => {
     expect(tokens.formatToken(tokens.tokenOf(bytesOf(hex)))).toBe(token)
   })
 
-  test('equals a BigInt transcription of the paper code with signed tails, at every length', () => {
+  test('matches a BigInt reference implementation at every key length', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), (key) => {
         expect(tokens.formatToken(tokens.hashOf(key))).toBe(slowHash(key).toString())
@@ -47,7 +50,7 @@ describe('the hash', () => {
     )
   })
 
-  test('is that of the tokenizer of cassandra-driver, at every length', () => {
+  test("matches cassandra-driver's tokenizer at every key length", () => {
     const { Murmur3Tokenizer } = v.parse(Driver, load('cassandra-driver/lib/tokenizer.js'))
     const driver = new Murmur3Tokenizer()
     fc.assert(
@@ -59,7 +62,7 @@ describe('the hash', () => {
     )
   })
 
-  test('of a text is that of its bytes in UTF-8, ASCII or not, short or long', () => {
+  test('of a string equals that of its UTF-8 bytes', () => {
     const anyText = fc.oneof(
       fc.string({ maxLength: 70 }),
       fc.string({ unit: anyCharacter, maxLength: 70 }),
@@ -73,15 +76,15 @@ describe('the hash', () => {
     )
   })
 
-  test('the empty key is the least token, and text is UTF-8', () => {
+  test('maps the empty key to the minimum token, and encodes strings as UTF-8', () => {
     expect(tokens.tokenOf('')).toEqual(tokens.MIN_TOKEN)
     expect(tokens.tokenOf('é')).toEqual(tokens.tokenOf(Uint8Array.of(0xc3, 0xa9)))
     expect(tokens.formatToken(tokens.tokenOf('123'))).toBe('-7468325962851647638')
   })
 })
 
-describe('the line', () => {
-  test('decimal text is read and written without loss, and nothing beyond 64 bits is read', () => {
+describe('token arithmetic', () => {
+  test('decimal tokens round-trip, and malformed or out-of-range input is rejected', () => {
     fc.assert(
       fc.property(anyToken, ({ value, token }) => {
         expect(tokens.formatToken(token)).toBe(value.toString())
@@ -111,7 +114,9 @@ describe('the line', () => {
   })
 })
 
-/** MurmurHash3_x64_128, seed 0, with Cassandra's signed tail, in the plainest form. */
+/**
+ * Reference implementation of MurmurHash3_x64_128 with seed 0 and Cassandra's signed tail bytes.
+ */
 function slowHash(key: Uint8Array): bigint {
   const u = (x: bigint): bigint => BigInt.asUintN(64, x)
   const rotl = (x: bigint, r: bigint): bigint => u((u(x) << r) | (u(x) >> (64n - r)))

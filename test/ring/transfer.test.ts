@@ -1,4 +1,7 @@
-/** What moves, against the plain difference of sets; pending ranges against Cassandra's cases. */
+/**
+ * Tests range transfers against the set difference of replicas, and pending ranges against
+ * Cassandra's test cases.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -15,7 +18,7 @@ import { movedShare, transfer } from '../../src/ring/transfer.js'
 import { anyClaims, anyReplication, anyToken, token } from './arbitrary.js'
 import { sample } from '../soak.js'
 
-/** Every token of both rings and its neighbour: one probe for each of the finest ranges. */
+/** Returns each token of the rings and its successor, which samples every subrange. */
 function probes(...rings: readonly Ring[]): Token[] {
   return rings
     .flatMap((ring) =>
@@ -24,15 +27,18 @@ function probes(...rings: readonly Ring[]): Token[] {
     .flat()
 }
 
-/** The claim without the tokens of others: who takes a token from a member moves data of third ones. */
+/**
+ * Removes tokens that other members hold, because taking over a token would also move data between
+ * existing members.
+ */
 function unclaimed(claim: TokenClaim, others: readonly TokenClaim[]): TokenClaim {
   const taken = others.flatMap(({ tokens }) => tokens)
   const free = (token: Token): boolean => !taken.some((other) => sameToken(other, token))
   return { ...claim, tokens: claim.tokens.filter(free) }
 }
 
-describe('a transfer', () => {
-  test('is the difference of the replica sets of every range', () => {
+describe('range transfers', () => {
+  test('equal the difference between the old and new replica sets of every range', () => {
     const run = fc.property(
       anyClaims(),
       anyClaims({ min: 1 }),
@@ -61,7 +67,7 @@ describe('a transfer', () => {
     fc.assert(run, { numRuns: sample(500, 15) })
   })
 
-  test('of one joiner gives to it alone, from those who lose', () => {
+  test('for a join go only to the joining node, from the replicas that it displaces', () => {
     fc.assert(
       fc.property(anyClaims({ min: 4 }), ([drawn, ...others]) => {
         const joiner = unclaimed(known(drawn, 'a joiner'), others)
@@ -76,7 +82,7 @@ describe('a transfer', () => {
     )
   })
 
-  test('between equal placements is nothing; a first ring is filled from nobody', () => {
+  test('are empty for equal placements, and have no source for the first ring', () => {
     const ring = Ring.of([{ id: 'a', dc: 'd', rack: 'r', tokens: [token(3)] }])
     const placement = new Placement(ring, simple(1))
     expect(transfer(placement, placement)).toEqual([])
@@ -88,7 +94,7 @@ describe('a transfer', () => {
 })
 
 describe('a union of ranges', () => {
-  test('holds what any of them holds, in ranges that do not touch', () => {
+  test('covers exactly the input ranges, without overlapping or adjacent ranges', () => {
     const anyRange = fc.record({ left: anyToken, right: anyToken })
     fc.assert(
       fc.property(fc.array(anyRange, { maxLength: 6 }), anyToken, (ranges, probe) => {
@@ -203,7 +209,7 @@ describe('pending ranges', () => {
     }
   })
 
-  test('have every replica that there is once some of the changes have ended', () => {
+  test('cover the replicas that result from any subset of the changes completing', () => {
     const ring = Ring.of([10, 20, 30, 40].map((own) => claimOf({ node: `n${own}`, token: own })))
     const changes: PendingChange[] = [
       { kind: 'move', id: 'n10', tokens: [token(35)] },
@@ -252,7 +258,7 @@ describe('pending ranges', () => {
   })
 })
 
-/** Ranges as text, those that touch as one: the cases list some of them apart. */
+/** Merges adjacent ranges, which Cassandra's cases sometimes list separately. */
 function merged(ranges: readonly string[]): string[] {
   const read = ranges.map((range) => {
     const [left = '', right = ''] = range.slice(1, -1).split(',')

@@ -223,7 +223,7 @@ test('an ephemeral ring replaces a dead member although a keyspace has only two 
   settle(world, world.live, (record) => membersIn(record).join() === 'n1,n2,n4', 30 * SECOND)
 })
 
-test('a stored verdict of a restarted node does not make others declare a slow member down', () => {
+test("a restarted node's persisted down state does not make peers mark a slow member down", () => {
   const world = new World({ seed: 1 })
   const hosts = world.boot(6)
   const isolated = nth(hosts, 5)

@@ -1,4 +1,7 @@
-/** What happens to copies without a disk in production: each day is one story, and in the end all copies are in one ring. */
+/**
+ * Production incidents for ephemeral (diskless) instances. In each scenario all live instances must
+ * end up in one ring.
+ */
 import { expect, test } from '@jest/globals'
 import { Node } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
@@ -7,7 +10,9 @@ import { World } from '../../simulations/world.js'
 import { settle } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** `disk` keeps a disk, and so does `old`, which runs the release before. */
+/**
+ * Nodes are ephemeral, except the hosts named `disk` and `old`. The latter runs feature level 3.
+ */
 const make = (
   options: ConstructorParameters<typeof Node>[0],
   now: number,
@@ -17,7 +22,7 @@ const make = (
   return new Node({ ...options, ephemeral: name !== 'disk', lockTtl: 5000 }, now)
 }
 
-/** Three copies that found a ring, and whose locks are granted already. */
+/** Bootstraps a ring of three instances and runs until it can grant locks. */
 function service(seed: number, names = ['a', 'b', 'c']) {
   const world = new World({ seed, expect: 3, make })
   const hosts = names.map((name) => world.add(name))
@@ -28,7 +33,7 @@ function service(seed: number, names = ['a', 'b', 'c']) {
   return { world, hosts, seeds, clusterId, first: clusterId() }
 }
 
-/** Another container at the address of a dead one. */
+/** Adds a host at the address of a dead one, like a replacement container. */
 function successor(world: World, dead: VirtualHost, name: string): VirtualHost {
   const next = world.add(name)
   const { address } = dead
@@ -44,7 +49,7 @@ function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean
     locks?.before.length === 0
 }
 
-/** Whether this copy gets a lock that nobody has, within a second. */
+/** Returns whether the host acquires an uncontended lock within a second. */
 function locks(world: World, host: VirtualHost): boolean {
   const since = world.now
   const claim = Math.round(since)
@@ -52,27 +57,30 @@ function locks(world: World, host: VirtualHost): boolean {
   return world.until(() => tales(world, 'lock.granted', since).length > 0, 1000) !== undefined
 }
 
-test.each([500, 3000, 8000])('a copy crashes again and again, %i ms after each start', (lives) => {
-  const { world, hosts, seeds, clusterId, first } = service(1)
-  const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
-  world.crash(c)
-  let last = c
-  for (let turn = 0; turn < 10; turn++) {
-    last = successor(world, last, `c${turn}`)
-    world.start(last, seeds)
-    world.run(lives)
-    expect(locks(world, a)).toBe(true)
-    world.crash(last)
-    world.run(200)
-  }
-  const next = successor(world, last, 'mended')
-  world.start(next, seeds)
-  settle(world, [a, b, next], isWhole([a, b, next]))
-  expect(clusterId()).toBe(first)
-})
+test.each([500, 3000, 8000])(
+  'locks stay available and the ring recovers if an instance keeps crashing %i ms after each start',
+  (lives) => {
+    const { world, hosts, seeds, clusterId, first } = service(1)
+    const [a, b, c] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
+    world.crash(c)
+    let last = c
+    for (let turn = 0; turn < 10; turn++) {
+      last = successor(world, last, `c${turn}`)
+      world.start(last, seeds)
+      world.run(lives)
+      expect(locks(world, a)).toBe(true)
+      world.crash(last)
+      world.run(200)
+    }
+    const next = successor(world, last, 'mended')
+    world.start(next, seeds)
+    settle(world, [a, b, next], isWhole([a, b, next]))
+    expect(clusterId()).toBe(first)
+  },
+)
 
 test.each(['disk', 'old'])(
-  'a copy with a disk (%s) stays a member beside copies without',
+  'an instance with a disk (%s) stays a member while ephemeral peers are replaced and while it is down',
   (name) => {
     const { world, hosts, seeds, clusterId, first } = service(2, [name, 'b', 'c'])
     const [kept, ...others] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
@@ -94,7 +102,7 @@ test.each(['disk', 'old'])(
   },
 )
 
-test('the address of a dead copy soon belongs to another service', () => {
+test("the ring recovers if another cluster reuses a dead instance's address", () => {
   const { world, hosts, seeds, clusterId, first } = service(3)
   const [a, b, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.crash(dead)
@@ -109,7 +117,7 @@ test('the address of a dead copy soon belongs to another service', () => {
   expect(stranger.node?.view(world.now).members.map((member) => member.name)).toEqual(['stranger'])
 })
 
-test('all copies are killed, and started at once at the same addresses', () => {
+test('a new ring is bootstrapped if all instances are killed and restarted at the same addresses', () => {
   const { world, hosts, seeds, first } = service(4)
   for (const host of hosts) world.crash(host)
   const next = hosts.map((host) => successor(world, host, `next ${host.name}`))

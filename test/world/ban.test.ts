@@ -1,9 +1,9 @@
-/** Bans: a host id that was removed or replaced is out for ever, and hears so. */
+/** Tests bans: a removed or replaced host ID can never rejoin, and is notified if it tries. */
 import { describe, expect, test } from '@jest/globals'
 import { seeds } from '../soak.js'
 import { formed, namesOf, nth, seen, seenBy, tales, whole } from './story.js'
 
-/** One of six dies, and another tells all that it is out. */
+/** Crashes one of six nodes, and has another node announce it as removed or left. */
 function banned(seed: number, as: 'removed' | 'left') {
   const { world, hosts } = formed(6, { seed })
   const victim = nth(hosts, 4)
@@ -25,16 +25,16 @@ describe.each(seeds(1, 2))('a dead member that is removed (seed %i)', (seed) => 
   world.start(victim)
   world.run(5000)
 
-  test('is removed for all, who are told so once', () => {
+  test('is marked removed by every node, with one event each', () => {
     expect(known).toEqual(world.hosts.slice(0, 5).map(() => 'removed'))
     expect([...told].sort()).toEqual(namesOf(hosts.filter((host) => host !== victim)))
   })
 
-  test('is removed for one that joins later', () => {
+  test('is known as removed to a node that joins later', () => {
     expect(toLate).toBe('removed')
   })
 
-  test('hears of it when it comes back, and stops', () => {
+  test('learns of the ban when it restarts, and stops', () => {
     const banned = tales(world, 'self.banned', since)
     expect(banned.map(({ by, event }) => [by, event.as])).toEqual([[victim.name, 'removed']])
     expect(victim.node).toBeUndefined()
@@ -62,7 +62,7 @@ test('a member banned while it lives stops at once (seed 3)', () => {
   ])
 })
 
-test('a ban outlives a restart of everybody, and the banned one tries in vain (seed 4)', () => {
+test('a ban survives a full cluster restart, and the banned node cannot rejoin (seed 4)', () => {
   const { world, hosts } = formed(4, { seed: 4 })
   const victim = nth(hosts, 3)
   world.crash(victim)
@@ -78,7 +78,7 @@ test('a ban outlives a restart of everybody, and the banned one tries in vain (s
   expect(whole(world)).toBe(true)
 })
 
-test('who is not known, or oneself, cannot be banned, and the refusal says why (seed 5)', () => {
+test('banning an unknown host or the local node is rejected with a reason (seed 5)', () => {
   const { world, hosts } = formed(2, { seed: 5 })
   const self = nth(hosts, 0)
   const unknown = '00000000-0000-0000-0000-000000000001'
@@ -90,7 +90,7 @@ test('who is not known, or oneself, cannot be banned, and the refusal says why (
   expect(whole(world)).toBe(true)
 })
 
-test('who was removed cannot be replaced: the stronger ban stays, and it is said (seed 6)', () => {
+test('banning an already removed member is rejected, and it stays removed (seed 6)', () => {
   const { world, hosts } = formed(3, { seed: 6 })
   const [victim, other] = [nth(hosts, 2), nth(hosts, 1)]
   world.crash(victim)
@@ -110,7 +110,7 @@ describe.each(seeds(7, 8))('a dead member that is forgotten (seed %i)', (seed) =
   world.start(victim, [nth(hosts, 1).address])
   world.run(5000)
 
-  test('has left for all, and is a member again once it starts', () => {
+  test('is marked left by every node, and can rejoin', () => {
     expect(known).toEqual(world.hosts.slice(0, 5).map(() => 'left'))
     expect(tales(world, 'self.banned', since)).toEqual([])
     expect(seenBy(world, world.live, victim)).toEqual(world.hosts.slice(0, 5).map(() => 'up'))
@@ -118,7 +118,7 @@ describe.each(seeds(7, 8))('a dead member that is forgotten (seed %i)', (seed) =
   })
 })
 
-test('hosts that were removed take no place from newcomers, who learn of all of them (seed 9)', () => {
+test('removed hosts do not count toward membersMax, and new nodes still converge (seed 9)', () => {
   const { world, hosts } = formed(3, { seed: 9, settings: { membersMax: 4 } })
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
     const host = world.add(name)

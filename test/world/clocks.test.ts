@@ -1,6 +1,6 @@
 /**
- * Wall clocks that are wrong by years: whoever has one is named by all, finds back by itself, and
- * nobody who is right is lost over it.
+ * Tests wall clocks that are wrong by up to years. All nodes report the skewed node, it recovers by
+ * itself, and nodes with correct clocks are unaffected.
  */
 import { describe, expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
@@ -12,7 +12,7 @@ import { formed, memberOf, nth, seenBy, tales, viewOf, whole } from './story.js'
 
 const YEAR = 365 * 86_400_000
 
-/** The clocks that the doctor of a host names. */
+/** Returns the messages of the clock findings in a host's doctor report. */
 function named(world: World, host: VirtualHost): string[] {
   const ring = known(host.node, 'it runs').ringView()
   return diagnose(viewOf(world, host), ring, 0).flatMap(({ code, what }) =>
@@ -26,43 +26,46 @@ function restart(world: World, host: VirtualHost, off: number): void {
   world.start(host, world.seedsOf(host))
 }
 
-describe.each([2 * YEAR, -2 * YEAR, -53 * YEAR])('one of four begins %d ms off', (off) => {
-  const { world, hosts } = formed(4, { seed: 11 })
-  const wrong = nth(hosts, 3)
-  const newcomer = world.add('new')
-  restart(world, wrong, off)
-  newcomer.clockOff = off
-  world.start(newcomer, world.seedsOf(newcomer))
-  const took = world.until(() => whole(world), 20_000)
+describe.each([2 * YEAR, -2 * YEAR, -53 * YEAR])(
+  'one of four nodes starts with a clock offset of %d ms',
+  (off) => {
+    const { world, hosts } = formed(4, { seed: 11 })
+    const wrong = nth(hosts, 3)
+    const newcomer = world.add('new')
+    restart(world, wrong, off)
+    newcomer.clockOff = off
+    world.start(newcomer, world.seedsOf(newcomer))
+    const took = world.until(() => whole(world), 20_000)
 
-  test('it takes part all the same, by the time of the others', () => {
-    expect(took).toBeDefined()
-    expect(tales(world, 'identity.conflict')).toEqual([])
-  })
+    test('it still joins, without an identity conflict', () => {
+      expect(took).toBeDefined()
+      expect(tales(world, 'identity.conflict')).toEqual([])
+    })
 
-  test('rows written through it are stamped by the time of the others', () => {
-    const times = world.live.map((host) => known(host.node, 'it runs').time(world.now))
-    expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
-    // Stamps are written down as whole numbers.
-    expect(times.filter((time) => !Number.isInteger(time))).toEqual([])
-  })
+    test('all nodes agree on the cluster time used for row timestamps', () => {
+      const times = world.live.map((host) => known(host.node, 'it runs').time(world.now))
+      expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
+      // Timestamps are encoded as integers.
+      expect(times.filter((time) => !Number.isInteger(time))).toEqual([])
+    })
 
-  test('all name its clock and the one of a newcomer, until they are right', () => {
-    const how = `is \\d+ days ${off > 0 ? 'ahead of' : 'behind'} the others`
-    const what = ['n4', 'new'].map((name) =>
-      expect.stringMatching(new RegExp(`^The clock of ${name} ${how}`)),
-    )
-    for (const host of world.live) {
-      expect(named(world, host).sort()).toEqual(what)
-    }
-    for (const host of [wrong, newcomer]) world.setClock(host, 0)
-    world.run(60_000)
-    expect(world.live.flatMap((host) => named(world, host))).toEqual([])
-    expect(whole(world)).toBe(true)
-  })
-})
+    test('every node reports it and an equally skewed new node until their clocks are corrected', () => {
+      const how = `is \\d+ days ${off > 0 ? 'ahead of' : 'behind'} the others`
+      const what = ['n4', 'new'].map((name) =>
+        expect.stringMatching(new RegExp(`^The clock of ${name} ${how}`)),
+      )
+      for (const host of world.live) {
+        expect(named(world, host).sort()).toEqual(what)
+      }
+      for (const host of [wrong, newcomer]) world.setClock(host, 0)
+      world.run(60_000)
+      expect(world.live.flatMap((host) => named(world, host))).toEqual([])
+      expect(whole(world)).toBe(true)
+    })
+  },
+)
 
-describe('of two nodes one begins two years ahead: nobody can tell who is wrong', () => {
+describe('one of two nodes starts two years ahead, so there is no majority clock', () => {
   const begun = () => {
     const { world, hosts } = formed(2, { seed: 12 })
     const [right, wrong] = [nth(hosts, 0), nth(hosts, 1)]
@@ -71,7 +74,7 @@ describe('of two nodes one begins two years ahead: nobody can tell who is wrong'
     return { world, right, wrong }
   }
 
-  test('both name the clock while the one is refused', () => {
+  test('the skewed node is rejected, and both nodes report the skew', () => {
     const { world, right, wrong } = begun()
     expect(seenBy(world, [right], wrong)).toEqual(['down'])
     expect(named(world, right).join()).toMatch(/n2 started with a clock 73\d days ahead/)
@@ -83,7 +86,7 @@ describe('of two nodes one begins two years ahead: nobody can tell who is wrong'
   })
 
   test.each(['while it runs', 'and it is started again'])(
-    'it is back once that is right, %s',
+    'the skewed node rejoins once its clock is corrected, %s',
     (how) => {
       const { world, wrong } = begun()
       if (how === 'while it runs') world.setClock(wrong, 0)
@@ -95,7 +98,7 @@ describe('of two nodes one begins two years ahead: nobody can tell who is wrong'
   )
 })
 
-test('a newcomer that has met few finds the time, though one of them is as wrong as itself', () => {
+test('a skewed new node joins even if an existing member has the same skew', () => {
   for (const place of [0, 1, 2, 3, 4]) {
     const { world, hosts } = formed(5, { seed: 15 })
     world.setClock(nth(hosts, place), 2 * YEAR)
@@ -107,7 +110,7 @@ test('a newcomer that has met few finds the time, though one of them is as wrong
   }
 })
 
-test('a cluster of which all clocks were ahead goes on, and takes new nodes in', () => {
+test('a cluster whose clocks were all ahead keeps working after the correction and accepts new nodes', () => {
   const world = new World({ seed: 13 })
   const hosts = [1, 2, 3].map((number) => world.add(`n${number}`))
   for (const host of hosts) {
@@ -123,7 +126,7 @@ test('a cluster of which all clocks were ahead goes on, and takes new nodes in',
   expect(memberOf(world, newcomer, nth(hosts, 0).hostId)?.liveness).toBe('up')
 })
 
-test('who believed a generation of a wrong clock gives it up for the right one', () => {
+test('a generation from a wrong clock is superseded by the lower one from the corrected clock', () => {
   const { world, hosts } = formed(3, { seed: 14 })
   const [, second, third] = hosts
   for (const host of [known(second, 'n2'), known(third, 'n3')]) restart(world, host, 2 * YEAR)
@@ -135,12 +138,12 @@ test('who believed a generation of a wrong clock gives it up for the right one',
 })
 
 test.each([2, 5])(
-  'one of %i that slept for an hour trusts its clock, which is right, and blames no other',
+  'one of %i nodes that was suspended for an hour trusts its wall clock and reports no skew',
   (count) => {
     const hour = 3_600_000
     const { world, hosts } = formed(count, { seed: 16 }, 60_000)
     const sleeper = nth(hosts, 0)
-    // Its monotonic clock stands still meanwhile.
+    // The monotonic clock does not advance during a suspend.
     world.stall(sleeper, hour)
     world.drift(sleeper, 1e-9)
     world.run(hour - 1)
@@ -164,7 +167,7 @@ test.each([2, 5])(
   },
 )
 
-test('the clock of one that was removed is not named, though it calls once more', () => {
+test("a removed node's skewed clock is not reported when it tries to rejoin", () => {
   const { world, hosts } = formed(4, { seed: 17 })
   const [first, removed] = [nth(hosts, 0), nth(hosts, 3)]
   world.crash(removed)
@@ -176,7 +179,7 @@ test('the clock of one that was removed is not named, though it calls once more'
   expect(hosts.slice(0, 3).flatMap((host) => named(world, host))).toEqual([])
 })
 
-test('a node that two wrong clocks outvoted goes by its own again once both have left (seed 1)', () => {
+test('a node outvoted by two skewed clocks returns to its own once both have left (seed 1)', () => {
   const { world, hosts } = formed(3, { seed: 1 })
   const right = nth(hosts, 0)
   for (const wrong of hosts.slice(1)) world.setClock(wrong, 3_600_000)
@@ -188,7 +191,7 @@ test('a node that two wrong clocks outvoted goes by its own again once both have
   expect(tales(world, 'clock.agrees').at(-1)).toMatchObject({ by: right.name })
 })
 
-test('a node that stood still takes the times in the messages that waited for no clocks (seed 1)', () => {
+test('a paused node does not mistake old timestamps in queued messages for clock skew (seed 1)', () => {
   const { world, hosts } = formed(3, { seed: 1 })
   const [stalled, wrong] = [nth(hosts, 1), nth(hosts, 2)]
   world.stall(stalled, 100_000)
@@ -201,7 +204,7 @@ test('a node that stood still takes the times in the messages that waited for no
 })
 
 test.each([2, 4])(
-  'one of %i names no clock any more once its own is set right (seed 1)',
+  'one of %i nodes stops reporting skew as soon as its own clock is corrected (seed 1)',
   (count) => {
     const { world, hosts } = formed(count, { seed: 1 })
     const wrong = nth(hosts, 1)
@@ -213,7 +216,7 @@ test.each([2, 4])(
   },
 )
 
-test('a host whose agent begins again and again without its disk has one vote on the time (seed 1)', () => {
+test('a host that keeps restarting with an empty disk has only one vote on the cluster time (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1 })
   const wrong = world.add('wrong')
   wrong.clockOff = 3_600_000
@@ -226,7 +229,7 @@ test('a host whose agent begins again and again without its disk has one vote on
   for (const host of hosts) expect(viewOf(world, host).clocks).toMatchObject([{ name: 'wrong' }])
 })
 
-test('two of six whose clocks make the same step soon find that they have not slept (seed 2)', () => {
+test('two of six nodes whose clocks jump together recognize it as skew, not as a suspend (seed 2)', () => {
   const { world, hosts } = formed(6, { seed: 2 }, 60_000)
   const wrong = hosts.slice(4)
   for (const host of wrong) world.setClock(host, 3_600_000)
@@ -241,7 +244,7 @@ test.each([
   { count: 12, stepped: 4, gap: 0, wait: 5000 },
   { count: 20, stepped: 14, gap: 500, wait: 25_000 },
 ])(
-  'all soon go by one time after $stepped of $count clocks made the same step (seed 3)',
+  'the cluster time converges after $stepped of $count clocks jump by the same amount (seed 3)',
   ({ count, stepped, gap, wait }) => {
     const { world, hosts } = formed(count, { seed: 3 })
     for (const host of hosts.slice(0, stepped)) {

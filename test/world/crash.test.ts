@@ -1,4 +1,7 @@
-/** Somebody crashes: all who live say so, soon, of nobody else, and as one cut. */
+/**
+ * Tests crash detection: every survivor detects the crash in time, without false positives, and
+ * simultaneous crashes form one cut.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
@@ -9,7 +12,7 @@ interface Fall {
   readonly of: number
   readonly victims: number
   readonly seed: number
-  /** When the last survivor must know of the last victim. */
+  /** The time by which every survivor must have detected every crash. */
   readonly within: number
 }
 
@@ -32,7 +35,7 @@ const falls: readonly Fall[] = [
   { of: 4, victims: 3, seed: 16, within: 45_000 },
 ]
 
-/** In the suite one seed of each two. */
+/** The quick suite runs every second scenario. */
 const tried = sample(
   falls,
   falls.filter((_, i) => i % 2 === 0),
@@ -46,7 +49,7 @@ describe.each(tried)('$victims of $of crash at once (seed $seed)', (fall) => {
   const known = world.until(() => allKnow(world, victims, since), fall.within, 500)
   world.run(8000)
 
-  test('everybody who lives says so in time', () => {
+  test('every survivor detects the crashes in time', () => {
     expect(known).toBeDefined()
     expect(lastToKnow(world, victims, world.live, since)).toBeLessThanOrEqual(fall.within)
     for (const victim of victims) {
@@ -55,15 +58,15 @@ describe.each(tried)('$victims of $of crash at once (seed $seed)', (fall) => {
     expect(whole(world)).toBe(true)
   })
 
-  test('nobody else is called down', () => {
+  test('no live node is marked down', () => {
     expect(calledDown(world, since)).toEqual(namesOf(victims))
   })
 
-  test('each survivor calls each victim down once', () => {
+  test('each survivor emits one member.down per crashed node', () => {
     expect(tales(world, 'member.down', since)).toHaveLength(victims.length * world.live.length)
   })
 
-  test('view changes are told few times', () => {
+  test('each survivor emits between one view change and one per crashed node', () => {
     const views = tales(world, 'view.changed', since)
     expect(views.length).toBeGreaterThanOrEqual(world.live.length)
     expect(views.length).toBeLessThanOrEqual(victims.length * world.live.length)
@@ -74,21 +77,24 @@ test.each([
   [30, 3, 17],
   [30, 10, 18],
   [12, 2, 19],
-])('%i agents see %i crash as one and the same cut (seed %i)', (of, count, seed) => {
-  const { world, hosts } = formed(of, { seed })
-  const victims = hosts.slice(2, 2 + count)
-  const since = world.now
-  for (const victim of victims) world.crash(victim)
-  world.run(14_000)
-  const cuts = tales(world, 'cut.detected', since)
-  expect(cuts.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
-  expect(new Set(cuts.map(({ event }) => event.id)).size).toBe(1)
-  for (const { event } of cuts) {
-    expect(event.members.map(({ name }) => name).sort()).toEqual(namesOf(victims))
-  }
-})
+])(
+  'in a cluster of %i, all survivors report %i simultaneous crashes as the same cut (seed %i)',
+  (of, count, seed) => {
+    const { world, hosts } = formed(of, { seed })
+    const victims = hosts.slice(2, 2 + count)
+    const since = world.now
+    for (const victim of victims) world.crash(victim)
+    world.run(14_000)
+    const cuts = tales(world, 'cut.detected', since)
+    expect(cuts.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
+    expect(new Set(cuts.map(({ event }) => event.id)).size).toBe(1)
+    for (const { event } of cuts) {
+      expect(event.members.map(({ name }) => name).sort()).toEqual(namesOf(victims))
+    }
+  },
+)
 
-test('two crash sets far apart are two cuts with two ids (seed 20)', () => {
+test('two crashes 12 s apart are reported as two cuts with different IDs (seed 20)', () => {
   const { world, hosts } = formed(8, { seed: 20 })
   const since = world.now
   world.crash(hosts[6] ?? world.add('none'))
@@ -104,7 +110,7 @@ function allKnow(world: World, victims: readonly VirtualHost[], since: number): 
   return lastToKnow(world, victims, world.live, since) !== undefined
 }
 
-test('a crash is told as a cut while others leave one after the other (seed 1)', () => {
+test('a crash is reported as a cut even while other nodes keep leaving (seed 1)', () => {
   const { world, hosts } = formed(8, { seed: 1 })
   world.crash(nth(hosts, 1))
   for (const host of hosts.slice(5)) {
@@ -114,7 +120,7 @@ test('a crash is told as a cut while others leave one after the other (seed 1)',
   expect(tales(world, 'cut.detected').filter(({ by }) => by === 'n1')).toHaveLength(1)
 })
 
-test('a crash is proved also after the longest crashWait (seed 1)', () => {
+test('a crash is still detected with the maximum crashWait (seed 1)', () => {
   const { world, hosts } = formed(5, {
     seed: 1,
     settings: { crashWait: 10_000, suspicionFactor: 30 },

@@ -1,6 +1,6 @@
 /**
- * A step that can have moved no deadline does not look for the earliest again. Whatever happens to
- * a cluster, what each node then says is what a search through all its parts finds.
+ * A node caches its next deadline and skips recomputing it after steps that cannot change it. This
+ * test checks the cached value against a full recomputation after every step.
  */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
@@ -8,7 +8,7 @@ import { nth } from './story.js'
 
 const SEED = 20_261_126
 
-test(`a node is woken at the earliest deadline of all its parts (seed ${SEED})`, () => {
+test(`a node's cached wake-up time always equals its earliest deadline (seed ${SEED})`, () => {
   const world = new World({ seed: SEED, link: { loss: 0.1 }, expect: 3, tokens: 4 })
   let steps = 0
   world.onStep = ({ name, node }) => {

@@ -1,11 +1,13 @@
-/** A node that left the ring for good, and is started again with its old data. */
+/**
+ * Tests what a decommissioned node learns and reports, including after a restart with its old data.
+ */
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { known } from '../../src/base/assert.js'
 import { founded, heal, intend, part, recordOf, ringOf, settle } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-test('a decommissioned node that is started again says what it is, and how to come back', () => {
+test('a restarted decommissioned node reports that it left the ring and how to rejoin', () => {
   const { world, hosts } = founded(4, { seed: 1 })
   const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
   intend(world, n1, { kind: 'leave', hostId: n4.hostId, force: false })
@@ -41,7 +43,7 @@ test('a decommissioned node that is started again says what it is, and how to co
   expect(recordOf(n1).members).toHaveLength(3)
 })
 
-test('a node that hears of the end of its leave together with a later change is told to end', () => {
+test('a leaving node emits ring.decommissioned even if it learns of its removal together with a later change', () => {
   const { world, hosts } = founded(7, { seed: 4 })
   world.run(5000)
   const seats = recordOf(nth(hosts, 0)).locks?.voters ?? []
@@ -51,7 +53,7 @@ test('a node that hears of the end of its leave together with a later change is 
   )
   const others = hosts.filter((host) => host !== leaver)
   intend(world, nth(others, 0), { kind: 'leave', hostId: leaver.hostId, force: false })
-  // Two seconds are too short for it to be called dead.
+  // The partition is too short for the node to be marked down.
   part(world, [leaver])
   settle(world, others, ({ members }) => members.length === 6)
   intend(world, nth(others, 0), { kind: 'configure', name: 'app.colour', value: 'red' })

@@ -1,4 +1,4 @@
-/** Distributions of delay against their moments, and against what they promise at their edges. */
+/** Tests the simulator's delay distributions against their theoretical moments and bounds. */
 import { describe, expect, test } from '@jest/globals'
 import { exp } from '../../src/base/math.js'
 import { Random } from '../../src/base/random.js'
@@ -20,7 +20,7 @@ function deviationOf(values: readonly number[]): number {
   return Math.sqrt(meanOf(values.map((value) => (value - mean) * (value - mean))))
 }
 
-/** Five standard errors of the mean: a wrong distribution is far outside, a right one never. */
+/** Allows five standard errors of the mean, so a correct distribution practically never fails. */
 function near(values: readonly number[], mean: number, deviation: number): void {
   const error = deviation / Math.sqrt(DRAWS)
   expect(Math.abs(meanOf(values) - mean)).toBeLessThanOrEqual(5 * error + 1e-9)
@@ -28,25 +28,25 @@ function near(values: readonly number[], mean: number, deviation: number): void 
   expect(deviationOf(values)).toBeLessThanOrEqual(deviation * 1.04)
 }
 
-describe.each([1, 2, 3])('drawn %i', (seed) => {
-  test('a constant is one number', () => {
+describe.each([1, 2, 3])('delay distributions (seed %i)', (seed) => {
+  test('a constant delay always has the same value', () => {
     expect(new Set(drawn({ kind: 'constant', of: 7.5 }, seed))).toEqual(new Set([7.5]))
   })
 
-  test('a uniform delay lies between its ends', () => {
+  test('a uniform delay stays within its bounds', () => {
     const values = drawn({ kind: 'uniform', from: 2, to: 14 }, seed)
     near(values, 8, 12 / Math.sqrt(12))
     expect(Math.min(...values)).toBeGreaterThanOrEqual(2)
     expect(Math.max(...values)).toBeLessThan(14)
   })
 
-  test('an exponential delay has its mean above its floor, and is as wide', () => {
+  test('an exponential delay has the configured mean and deviation above its minimum', () => {
     const values = drawn({ kind: 'exponential', from: 3, mean: 5 }, seed)
     near(values, 8, 5)
     expect(Math.min(...values)).toBeGreaterThanOrEqual(3)
   })
 
-  test('the logarithm of a log-normal delay is normal', () => {
+  test('a log-normal delay has the expected moments and median', () => {
     const values = drawn({ kind: 'lognormal', median: 20, sigma: 0.4 }, seed)
     const variance = 0.4 * 0.4
     const mean = 20 * exp(variance / 2)
@@ -56,7 +56,7 @@ describe.each([1, 2, 3])('drawn %i', (seed) => {
     expect(below).toBeLessThan(0.515)
   })
 
-  test('a normal number has the tails of one', () => {
+  test('a standard normal sample has the expected tails', () => {
     const random = Random.from(seed).fork('normal')
     const values = Array.from({ length: DRAWS }, () => drawNormal(random))
     near(values, 0, 1)

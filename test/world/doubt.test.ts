@@ -1,6 +1,6 @@
 /**
- * A record over a gap of epochs is not believed on one node's word: its voters are asked. Whoever
- * shows it may hold an old disk of another chain.
+ * A ring record that skips epochs is accepted only after its ring voters confirm it, because the
+ * sender may have an old disk from a divergent history.
  */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
@@ -22,7 +22,7 @@ import {
   settle,
 } from './ring-story.js'
 
-/** A record of the same cluster and members, far ahead, that nobody ever agreed on. */
+/** Creates a record for the same cluster and members, at epoch 50, that was never decided. */
 function madeUp(host: VirtualHost, change: Partial<RingRecord> = {}): EncodedRecord {
   const held = known(host.node?.record, 'a record')
   const clusterId = clusterIdOf(held.record, held.digest)
@@ -35,50 +35,53 @@ function setting(host: VirtualHost, i: number): [VirtualHost, Parameters<typeof 
   return [host, { kind: 'configure', name: 'rebalancePause', value: `${100 + i}` }]
 }
 
-describe.each(seeds(1, 2))('one back with the disk of another chain (seed %i)', (seed) => {
-  const { world, hosts } = founded(5, { seed })
-  keyspace(world, hosts)
-  const mistaken = nth(hosts, 4)
-  const others = hosts.slice(0, 4)
-  world.crash(mistaken)
-  mistaken.disk.set(ringKeys.record, madeUp(nth(hosts, 0)).bytes)
-  world.start(mistaken, world.seedsOf(mistaken))
-  world.run(20_000)
-
-  test('is believed by nobody, and named', () => {
-    expect(others.map(epochOf)).toEqual([2, 2, 2, 2])
-    const doubts = tales(world, 'ring.doubted').map(({ event }) => event)
-    expect(doubts.length).toBeGreaterThan(0)
-    expect(new Set(doubts.map(({ epoch, by }) => `${epoch} ${by}`))).toEqual(
-      new Set([`50 ${mistaken.hostId}`]),
-    )
-    for (const host of others) {
-      const ring = known(host.node, 'a node').ringView()
-      const found = diagnose(viewOf(world, host), ring, 0)
-      expect(found.find(({ code }) => code === 'record.doubted')).toMatchObject({
-        evidence: { confirmed: 1, needed: 3 },
-      })
-    }
-  })
-
-  test('does not keep the others from changing the ring', () => {
-    intend(world, ...setting(nth(hosts, 0), 1))
-    settle(world, others, ({ epoch }) => epoch === 3, 60_000)
-  })
-
-  test('does not keep one from joining', () => {
-    const fresh = joiner(world, 'n6')
-    settle(world, [...others, fresh], ({ members }) => members.length === 6, 60_000)
-  })
-
-  test('is named no more once it is gone', () => {
+describe.each(seeds(1, 2))(
+  'a node that restarts with a record from a divergent history (seed %i)',
+  (seed) => {
+    const { world, hosts } = founded(5, { seed })
+    keyspace(world, hosts)
+    const mistaken = nth(hosts, 4)
+    const others = hosts.slice(0, 4)
     world.crash(mistaken)
-    const isOver = (): boolean => others.every((host) => ringOf(host).doubts.length === 0)
-    expect(world.until(isOver, 60_000)).toBeDefined()
-  })
-})
+    mistaken.disk.set(ringKeys.record, madeUp(nth(hosts, 0)).bytes)
+    world.start(mistaken, world.seedsOf(mistaken))
+    world.run(20_000)
 
-test('a node that was away takes no made-up record, though it is shown one first (seed 3)', () => {
+    test('is reported by its peers, which do not adopt the record', () => {
+      expect(others.map(epochOf)).toEqual([2, 2, 2, 2])
+      const doubts = tales(world, 'ring.doubted').map(({ event }) => event)
+      expect(doubts.length).toBeGreaterThan(0)
+      expect(new Set(doubts.map(({ epoch, by }) => `${epoch} ${by}`))).toEqual(
+        new Set([`50 ${mistaken.hostId}`]),
+      )
+      for (const host of others) {
+        const ring = known(host.node, 'a node').ringView()
+        const found = diagnose(viewOf(world, host), ring, 0)
+        expect(found.find(({ code }) => code === 'record.doubted')).toMatchObject({
+          evidence: { confirmed: 1, needed: 3 },
+        })
+      }
+    })
+
+    test('does not block ring changes', () => {
+      intend(world, ...setting(nth(hosts, 0), 1))
+      settle(world, others, ({ epoch }) => epoch === 3, 60_000)
+    })
+
+    test('does not block joins', () => {
+      const fresh = joiner(world, 'n6')
+      settle(world, [...others, fresh], ({ members }) => members.length === 6, 60_000)
+    })
+
+    test('is no longer reported once it is down', () => {
+      world.crash(mistaken)
+      const isOver = (): boolean => others.every((host) => ringOf(host).doubts.length === 0)
+      expect(world.until(isOver, 60_000)).toBeDefined()
+    })
+  },
+)
+
+test('a lagging node does not adopt an undecided record, even if it sees that one first (seed 3)', () => {
   const { world, hosts } = founded(5, { seed: 3 })
   const [away, mistaken] = [nth(hosts, 3), nth(hosts, 4)]
   const others = hosts.slice(0, 3)
@@ -89,7 +92,7 @@ test('a node that was away takes no made-up record, though it is shown one first
     settle(world, others, ({ epoch }) => epoch === i + 2)
   }
   mistaken.disk.set(ringKeys.record, madeUp(nth(hosts, 0)).bytes)
-  // The two of them see each other alone at first.
+  // At first these two nodes can reach only each other.
   const apart = new Set([away, mistaken])
   world.network.passes = (from, to) => apart.has(from) === apart.has(to)
   world.start(mistaken, world.seedsOf(mistaken))
@@ -100,7 +103,7 @@ test('a node that was away takes no made-up record, though it is shown one first
   settle(world, [...others, away], ({ epoch }) => epoch === 4, 60_000)
 })
 
-test('over a gap that nobody can fill a record is believed once its voters confirm it (seed 4)', () => {
+test('a record after an unfillable epoch gap is adopted once its voters confirm it (seed 4)', () => {
   const { world, hosts } = founded(5, { seed: 4 })
   const away = nth(hosts, 4)
   const others = hosts.slice(0, 4)
@@ -109,7 +112,7 @@ test('over a gap that nobody can fill a record is believed once its voters confi
     intend(world, ...setting(nth(hosts, 0), i))
     settle(world, others, ({ epoch }) => epoch === i + 2)
   }
-  // They start again, and hold the last record alone.
+  // After a restart these nodes hold only the latest record.
   for (const host of others) {
     world.crash(host)
     world.start(host, world.seedsOf(host))
@@ -121,7 +124,7 @@ test('over a gap that nobody can fill a record is believed once its voters confi
   expect(recordOf(away).config).toHaveLength(1)
 })
 
-test('of three, the two that are left believe each other, for they are a majority (seed 5)', () => {
+test('in a ring of three, two nodes are a majority that can confirm a record after a gap (seed 5)', () => {
   const { world, hosts } = founded(3, { seed: 5 })
   const [stays, goes, away] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.crash(away)

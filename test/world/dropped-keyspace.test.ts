@@ -1,11 +1,11 @@
-/** Rows of a keyspace that was dropped are missing nowhere: no movement waits for them. */
+/** Tests that a range movement does not wait for the data of a dropped keyspace. */
 import { expect, test } from '@jest/globals'
 import { ToldMoves } from '../../src/cluster/changes/copies.js'
 import { network } from '../../src/ring/replication.js'
 import { founded, intend, joiner, keyspace, recordOf, ringOf, settle } from './ring-story.js'
 import { nth } from './story.js'
 
-test('a store in another process is told which ranges are left, and that none is', () => {
+test('an external store is notified of the remaining stream tasks as keyspaces are dropped during a join', () => {
   const { world, hosts } = founded(3, { seed: 1, keepsData: true })
   keyspace(world, hosts)
   const first = nth(hosts, 0)
@@ -20,7 +20,7 @@ test('a store in another process is told which ranges are left, and that none is
     })
   world.until(() => ringOf(n4).copies.length > 0, 20_000)
   expect(told()).toEqual([['scratch', 'shop']])
-  // Its only copy may be on a node that is dead, which is why somebody drops it.
+  // An operator may drop a keyspace because its only replica is on a dead node.
   intend(world, first, { kind: 'drop', name: 'scratch' })
   world.until(() => recordOf(n4).keyspaces.length === 1, 20_000)
   expect(told()).toEqual([['shop']])

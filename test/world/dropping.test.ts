@@ -1,4 +1,7 @@
-/** Old copies may go only when nobody can need them: after the movement, all owners, the grace. */
+/**
+ * Tests that a node may delete ranges it no longer owns only after the movement has completed, all
+ * owners know the new ring, and the grace period has passed.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import type { Spare } from '../../src/cluster/ring-event.js'
@@ -10,13 +13,13 @@ import { nth, tales } from './story.js'
 import { network } from '../../src/ring/replication.js'
 import { founded, heal, intend, joiner, keyspace, part, recordOf, settle } from './ring-story.js'
 
-/** What each host was told that it may drop, the last word of each. */
+/** Returns the obsolete ranges most recently announced to each host for the given epoch. */
 function dropped(world: World, epoch: number): Map<string, readonly Spare[]> {
   const told = tales(world, 'ring.drop').filter((tale) => tale.event.epoch === epoch)
   return new Map(told.map(({ by, event }) => [by, event.spares]))
 }
 
-/** Answers each copy as soon as it is asked for. */
+/** Runs for eight seconds, completing each stream as soon as it is requested. */
 function copyAtOnce(world: World): void {
   const seen = new Set<string>()
   world.until(() => {
@@ -32,8 +35,8 @@ function copyAtOnce(world: World): void {
   }, 8000)
 }
 
-describe('old copies', () => {
-  test('may go once a join is done, all have confirmed it and the grace has passed', () => {
+describe('obsolete ranges', () => {
+  test('are released after a join completes, all nodes confirm it and the grace period passes', () => {
     const { world, hosts } = founded(4, { seed: 11, keepsData: true })
     keyspace(world, hosts)
     joiner(world, 'n5')
@@ -58,14 +61,14 @@ describe('old copies', () => {
     }
   })
 
-  test('stay where a record is not known yet, and while a movement is under way', () => {
+  test('are kept while an owner lacks the current record, and while a movement is in progress', () => {
     const { world, hosts } = founded(5, { seed: 12, keepsData: true })
     part(world, hosts.slice(0, 2))
     const majority = hosts.slice(2)
     intend(world, nth(hosts, 4), { kind: 'create', name: 'shop', replication: network({ dc1: 3 }) })
     settle(world, majority, ({ keyspaces }) => keyspaces.length === 1)
     const { epoch } = recordOf(nth(hosts, 4))
-    // The owners of what n3 to n5 hold too much of are n1 and n2 as well, and these do not know.
+    // n1 and n2 also own ranges that n3 to n5 would delete, and have not seen the new record.
     world.run(30_000)
     expect(dropped(world, epoch).size).toBe(0)
     heal(world)
@@ -78,7 +81,7 @@ describe('old copies', () => {
     expect(tales(world, 'ring.drop').length).toBe(before)
   })
 
-  test('may go again after a start: what a former life left undone is told anew', () => {
+  test('are announced again after a restart, in case the cleanup was interrupted', () => {
     const { world, hosts } = founded(4, { seed: 13, keepsData: true })
     keyspace(world, hosts)
     world.run(15_000)

@@ -1,4 +1,7 @@
-/** Members that keep nothing: they hand over before they end, and those that were killed leave no trace. */
+/**
+ * Tests ephemeral (diskless) ring members: they hand over their roles on shutdown, and are removed
+ * automatically if killed.
+ */
 import { deflateSync } from 'node:zlib'
 import { describe, expect, test } from '@jest/globals'
 import { Recording } from '../../src/agent/recording/recording.js'
@@ -27,7 +30,7 @@ import {
 } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** Nodes of hosts whose names begin with `d` keep a disk. */
+/** Nodes are ephemeral unless the host name starts with `d`. */
 const make = (
   options: ConstructorParameters<typeof Node>[0],
   now: Millis,
@@ -37,7 +40,10 @@ const make = (
 const hasRing = ({ node }: VirtualHost): boolean =>
   ![undefined, ''].includes(node?.ringView().clusterId)
 
-/** All of these are in the ring, nobody else is, and the locks have their voters. */
+/**
+ * Matches a record whose members are exactly these hosts, with no lock voter reconfiguration
+ * pending.
+ */
 function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean {
   return ({ members, locks }) =>
     members.length === hosts.length &&
@@ -45,7 +51,10 @@ function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean
     locks?.before.length === 0
 }
 
-/** Whose segment the replay says it is. @param hostId that the agent started with, which stands in every head */
+/**
+ * Returns the host ID that a replay of the node's snapshot reports.
+ * @param hostId the host ID at agent start, which every segment header contains
+ */
 function replayedHostId(node: Node, hostId: string, now: Millis): string {
   const hash = new Uint8Array(HASH_BYTES)
   const head = { release: release(), hostId, name: 'n3', number: 2, steps: 0, wall: 0, now, hash }
@@ -58,7 +67,10 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
   return reportOf('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
 }
 
-/** As an agent does that is told to end. @returns how long it took until the ring went on without it */
+/**
+ * Leaves the ring and then gossip, as an agent does on shutdown.
+ * @returns the time until the node was decommissioned
+ */
 function part(world: World, host: VirtualHost): Millis | undefined {
   const since = world.now
   intend(world, host, { kind: 'leave', hostId: host.hostId, force: true })
@@ -70,8 +82,8 @@ function part(world: World, host: VirtualHost): Millis | undefined {
   return took
 }
 
-describe.each(seeds(1, 3))('three members that keep nothing (seed %i)', (seed) => {
-  test('hand over within a second before they end, one after the other, down to the last', () => {
+describe.each(seeds(1, 3))('three ephemeral members (seed %i)', (seed) => {
+  test('each leave the ring within a second on shutdown, down to the last member', () => {
     const { world, hosts } = founded(3, { seed, make })
     world.run(12_000)
     const [last, ...others] = hosts
@@ -79,7 +91,7 @@ describe.each(seeds(1, 3))('three members that keep nothing (seed %i)', (seed) =
     expect(membersIn(recordOf(nth(hosts, 0)))).toEqual([last?.name])
   })
 
-  test('are removed once they were killed, and the next copy takes part', () => {
+  test('are removed after being killed, and a new instance joins', () => {
     const { world, hosts } = founded(3, { seed, make })
     world.crash(nth(hosts, 2))
     const living = [nth(hosts, 0), nth(hosts, 1), joiner(world, 'n4')]
@@ -87,7 +99,7 @@ describe.each(seeds(1, 3))('three members that keep nothing (seed %i)', (seed) =
   })
 })
 
-test('the next copy at the address of a killed one has locks before that one is removed', () => {
+test("a new instance at a killed member's address can acquire locks before that member is removed", () => {
   const { world, hosts } = founded(3, { seed: 3, make })
   const [dead, by] = [nth(hosts, 0), nth(hosts, 1)]
   world.run(12_000)
@@ -103,7 +115,7 @@ test('the next copy at the address of a killed one has locks before that one is 
   expect(membersIn(recordOf(by))).toEqual(['n1', 'n2', 'n3'])
 })
 
-test('a ring goes on while each of its members is killed, 10 s apart', () => {
+test('a ring survives the replacement of all its members, killed 10 s apart', () => {
   const { world, hosts } = founded(3, { seed: 4, make })
   const first = nth(hosts, 0).node?.ringView().clusterId
   world.run(12_000)
@@ -121,7 +133,7 @@ test('a ring goes on while each of its members is killed, 10 s apart', () => {
   expect(nth(living, 0).node?.ringView().clusterId).toBe(first)
 })
 
-test('one that stood still and was removed goes on as another member, and its lock is lost', () => {
+test('a member removed during a pause loses its lock and rejoins with a new host ID', () => {
   const { world, hosts } = founded(3, { seed: 7, make })
   const paused = nth(hosts, 2)
   const former = paused.hostId
@@ -147,66 +159,75 @@ test('one that stood still and was removed goes on as another member, and its lo
 test.each([
   ['runs', 0, true],
   ['stood still', 60_000, false],
-])('a holder that %s and begins anew knows whether it has time to stop', (_, stall, hasTime) => {
-  const { world, hosts } = founded(3, { seed: 1, make })
-  const holder = nth(hosts, 0)
-  world.run(12_000)
-  world.tell(holder, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'held', note: '' }] })
-  world.run(1000)
-  const lost: { why: string; hasTime: boolean }[] = []
-  const { onTold } = world
-  world.onTold = (told) => {
-    onTold(told)
-    if (told.event.kind !== 'lock.lost') return
-    const until = known(holder.node, 'it runs').locksHeldUntil
-    lost.push({ why: told.event.why, hasTime: until + ENDING > holder.clock.at(world.now * 1000) })
-  }
-  if (stall > 0) world.stall(holder, stall)
-  else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
-  world.run(stall + 5000)
-  expect(lost).toMatchObject([{ hasTime }])
-  expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
-})
-
-describe.each(seeds(1, 3))('most members are killed at once (seed %i)', (seed) => {
-  /** @param next who is there already when the second one dies */
-  const foundAnew = (
-    next: (world: World) => VirtualHost[],
-    rest: Millis,
-    ...late: string[]
-  ): void => {
-    const { world, hosts } = founded(3, { seed, make })
-    const first = nth(hosts, 0)
-    const former = first.node?.ringView().clusterId
+])(
+  'a lock holder that %s and is then removed knows whether time remains to stop its work',
+  (_, stall, hasTime) => {
+    const { world, hosts } = founded(3, { seed: 1, make })
+    const holder = nth(hosts, 0)
     world.run(12_000)
-    world.crash(nth(hosts, 2))
-    const early = next(world)
-    world.crash(nth(hosts, 1))
-    world.run(rest)
-    expect(recordOf(first).epoch).toBe(1)
-    const living = [first, ...early, ...late.map((name) => joiner(world, name))]
-    const isFounded = (): boolean =>
-      living.every(({ node }) => ![undefined, '', former].includes(node?.ringView().clusterId))
-    expect(world.until(isFounded, 20_000)).toBeDefined()
-    const names = living.map(({ name }) => name).join()
-    settle(world, living, (record) => membersIn(record).join() === names)
-  }
-
-  test('and the newcomers found another ring with the one that is left', () => {
-    foundAnew(() => [], 20_000, 'n4', 'n5')
-  })
-
-  test('and so does one that was about to join the former ring', () => {
-    const joining = (world: World): VirtualHost[] => {
-      const next = joiner(world, 'n4')
-      expect(world.until(() => epochOf(next) === 1, 10_000, 1)).toBeDefined()
-      return [next]
+    world.tell(holder, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'held', note: '' }] })
+    world.run(1000)
+    const lost: { why: string; hasTime: boolean }[] = []
+    const { onTold } = world
+    world.onTold = (told) => {
+      onTold(told)
+      if (told.event.kind !== 'lock.lost') return
+      const until = known(holder.node, 'it runs').locksHeldUntil
+      lost.push({
+        why: told.event.why,
+        hasTime: until + ENDING > holder.clock.at(world.now * 1000),
+      })
     }
-    foundAnew(joining, 0, 'n5')
-  })
-})
+    if (stall > 0) world.stall(holder, stall)
+    else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
+    world.run(stall + 5000)
+    expect(lost).toMatchObject([{ hasTime }])
+    expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
+  },
+)
 
-test('newcomers found another ring also long after most members left', () => {
+describe.each(seeds(1, 3))(
+  'a majority of ephemeral members is killed at once (seed %i)',
+  (seed) => {
+    /** @param next starts the nodes that are already running when the second member dies */
+    const foundAnew = (
+      next: (world: World) => VirtualHost[],
+      rest: Millis,
+      ...late: string[]
+    ): void => {
+      const { world, hosts } = founded(3, { seed, make })
+      const first = nth(hosts, 0)
+      const former = first.node?.ringView().clusterId
+      world.run(12_000)
+      world.crash(nth(hosts, 2))
+      const early = next(world)
+      world.crash(nth(hosts, 1))
+      world.run(rest)
+      expect(recordOf(first).epoch).toBe(1)
+      const living = [first, ...early, ...late.map((name) => joiner(world, name))]
+      const isFounded = (): boolean =>
+        living.every(({ node }) => ![undefined, '', former].includes(node?.ringView().clusterId))
+      expect(world.until(isFounded, 20_000)).toBeDefined()
+      const names = living.map(({ name }) => name).join()
+      settle(world, living, (record) => membersIn(record).join() === names)
+    }
+
+    test('new nodes bootstrap a new ring with the survivor', () => {
+      foundAnew(() => [], 20_000, 'n4', 'n5')
+    })
+
+    test('a node that was joining the old ring takes part in the new one', () => {
+      const joining = (world: World): VirtualHost[] => {
+        const next = joiner(world, 'n4')
+        expect(world.until(() => epochOf(next) === 1, 10_000, 1)).toBeDefined()
+        return [next]
+      }
+      foundAnew(joining, 0, 'n5')
+    })
+  },
+)
+
+test('new nodes bootstrap a new ring even long after a majority left', () => {
   const { world, hosts } = founded(3, { seed: 2, make, settings: { tombstoneFloor: 10_000 } })
   const first = nth(hosts, 0)
   const former = first.node?.ringView().clusterId
@@ -220,21 +241,24 @@ test('newcomers found another ring also long after most members left', () => {
   expect(first.node?.ringView().clusterId).not.toBe(former)
 })
 
-test.each(['killed', 'told to end'])('a founder is %s, and the next copy takes its part', (how) => {
-  const world = new World({ seed: 1, expect: 3, make })
-  const hosts = world.boot(3)
-  const hasPledged = (host: VirtualHost): boolean => ringOf(host).pledged !== ''
-  expect(world.until(() => hosts.every(hasPledged), 9000, 1)).toBeDefined()
-  expect(hosts.some(hasRing)).toBe(false)
-  if (how === 'killed') world.crash(nth(hosts, 0))
-  else world.tell(nth(hosts, 0), { kind: 'leave' })
-  const living = [...hosts.slice(1), joiner(world, 'n4')]
-  expect(world.until(() => living.every(hasRing), 30_000)).toBeDefined()
-  const isComplete = (record: RingRecord): boolean => membersIn(record).join() === 'n2,n3,n4'
-  settle(world, living, isComplete, 30_000)
-})
+test.each(['killed', 'told to end'])(
+  'if a node is %s during bootstrap, a new instance takes its place',
+  (how) => {
+    const world = new World({ seed: 1, expect: 3, make })
+    const hosts = world.boot(3)
+    const hasPledged = (host: VirtualHost): boolean => ringOf(host).pledged !== ''
+    expect(world.until(() => hosts.every(hasPledged), 9000, 1)).toBeDefined()
+    expect(hosts.some(hasRing)).toBe(false)
+    if (how === 'killed') world.crash(nth(hosts, 0))
+    else world.tell(nth(hosts, 0), { kind: 'leave' })
+    const living = [...hosts.slice(1), joiner(world, 'n4')]
+    expect(world.until(() => living.every(hasRing), 30_000)).toBeDefined()
+    const isComplete = (record: RingRecord): boolean => membersIn(record).join() === 'n2,n3,n4'
+    settle(world, living, isComplete, 30_000)
+  },
+)
 
-test('a newcomer that has heard of a ring joins the one that its members found after it', () => {
+test('a node waiting to join a ring without quorum joins the ring that replaces it', () => {
   const { world, hosts } = founded(3, { seed: 6, make })
   world.run(12_000)
   for (const host of hosts.slice(1)) world.crash(host)
@@ -247,7 +271,7 @@ test('a newcomer that has heard of a ring joins the one that its members found a
   settle(world, [nth(hosts, 0), early, ...others], isWholeAgain, 40_000)
 })
 
-test('tokens are above those of earlier rings as soon as one founder keeps nothing', () => {
+test('fencing tokens exceed those of earlier rings if any bootstrap node is ephemeral', () => {
   const only: typeof make = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name === 'n3', lockTtl: 5000 }, now)
   const { world, hosts } = founded(3, { seed: 6, make: only })
@@ -257,11 +281,11 @@ test('tokens are above those of earlier rings as soon as one founder keeps nothi
   expect(tales(world, 'lock.granted')[0]?.event.token).toBeGreaterThan(1e12)
 })
 
-describe('beside two members with a disk', () => {
+describe('an ephemeral member alongside two members with disks', () => {
   const only: typeof make = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name === 'n3', lockTtl: 5000 }, now)
 
-  test('a dead one is removed also if all others have started again since', () => {
+  test('is removed after a crash even if both others have restarted since', () => {
     const { world, hosts } = founded(3, { seed: 8, make: only })
     const [one, two, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     world.run(2000)
@@ -272,7 +296,7 @@ describe('beside two members with a disk', () => {
     settle(world, [one, two], isWhole([one, two]), 30_000)
   })
 
-  test.each(seeds(1, 8))('one that dies again and again is one voter (seed %i)', (seed) => {
+  test.each(seeds(1, 8))('counts as one voter despite a crash loop (seed %i)', (seed) => {
     const { world, hosts } = founded(3, { seed, make: only })
     const [one, two, looping] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     const again = (): void => {
@@ -281,7 +305,7 @@ describe('beside two members with a disk', () => {
     }
     world.crash(looping)
     settle(world, [one, two], isWhole([one, two]), 30_000)
-    // Each lives long enough to ask for a place, and not until it has one.
+    // Each instance lives long enough to request a join, but not to complete it.
     for (let times = 0; times < 5; times++) {
       again()
       world.run(400)
@@ -293,10 +317,11 @@ describe('beside two members with a disk', () => {
   })
 })
 
-test('copies that have waited for a frozen ring found another once its member with a disk starts anew', () => {
+test('instances waiting on a ring without quorum bootstrap a new one once its persistent member is wiped', () => {
   const first: typeof make = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name !== 'n1', lockTtl: 5000 }, now)
-  // With this seed the new host id of n1 is not among the first three, so the copies have to ask.
+  // With this seed, the new host ID of n1 is not among the first three, so the waiting instances
+  // must initiate the bootstrap.
   const { world, hosts } = founded(3, { seed: 4, make: first })
   const kept = nth(hosts, 0)
   for (const host of hosts.slice(1)) world.crash(host)
@@ -312,7 +337,7 @@ test('copies that have waited for a frozen ring found another once its member wi
   settle(world, [kept, ...copies], isWhole([kept, ...copies]), 60_000)
 })
 
-test('a copy that comes back without its disk takes its own place', () => {
+test('an instance that restarts with an empty disk replaces its former self', () => {
   const { world, hosts } = founded(3, { seed: 5 })
   const lost = nth(hosts, 2)
   const former = lost.hostId
@@ -324,7 +349,7 @@ test('a copy that comes back without its disk takes its own place', () => {
   expect(recordOf(lost).banned).toMatchObject([{ hostId: former, as: 'replaced' }])
 })
 
-test('one that has waited for a lock through many redeploys gets it soon after the next', () => {
+test('a waiter that has outlasted many redeploys gets the lock within 2 s of its release', () => {
   const { world, hosts } = founded(3, { seed: 1, make })
   const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
   const claims = [{ claim: 1, name: 'job', note: '' }]
@@ -340,7 +365,7 @@ test('one that has waited for a lock through many redeploys gets it soon after t
     settle(world, [holder, waiter, third], isWhole([holder, waiter, third]))
     world.run(10_000)
   }
-  // New voters answer nothing until they have copied the locks.
+  // New lock voters do not respond until their state transfer has finished.
   world.tell(holder, { kind: 'lock.release', claims: [1] })
   world.stall(waiter, 100)
   const since = world.now
@@ -349,7 +374,7 @@ test('one that has waited for a lock through many redeploys gets it soon after t
   expect(world.now - since).toBeLessThan(2000)
 })
 
-test('two of five found no ring with a single newcomer, for the others may live behind a partition', () => {
+test('two survivors of five do not bootstrap with one new node, since the others may be partitioned', () => {
   const world = new World({ seed: 1, expect: 3, make })
   const hosts = world.boot(5)
   expect(world.until(() => hosts.every(hasRing), 30_000)).toBeDefined()
@@ -365,7 +390,7 @@ test('two of five found no ring with a single newcomer, for the others may live 
   settle(world, living, isAnother, 40_000)
 })
 
-test('one that took the place of another, and was removed itself, comes back as a further member', () => {
+test('a replacement node that is itself removed rejoins as an ordinary member', () => {
   const { world, hosts } = founded(3, {
     seed: 7,
     make: (options, now, { name }) =>
@@ -383,7 +408,7 @@ test('one that took the place of another, and was removed itself, comes back as 
   expect(world.until(() => names() === 'n1,n2,n4', 30_000)).toBeDefined()
 })
 
-test('the ring forgets those whom gossip has forgotten', () => {
+test('the ring drops its state about peers that gossip has forgotten', () => {
   const { world, hosts } = founded(3, { seed: 7, make, settings: { tombstoneFloor: 1000 } })
   for (let i = 4; i < 14; i++) {
     const next = joiner(world, `n${i}`)
@@ -394,10 +419,10 @@ test('the ring forgets those whom gossip has forgotten', () => {
   expect(ringOf(nth(hosts, 0)).peers.length).toBeLessThanOrEqual(8)
 })
 
-test('one that begins anew asks the members that it knew, however many of its seeds are gone', () => {
+test('a node that restarts under a new identity contacts its former peers even if its seed list is full', () => {
   const { world, hosts } = founded(3, { seed: 7, make })
   const paused = nth(hosts, 2)
-  // Each earlier life has added the members of its time.
+  // Simulates a seed list that filled up with members from earlier restarts.
   const addresses = Array.from({ length: 64 }, (_, i) => `10.9.0.${i}:7946`)
   world.tell(paused, { kind: 'seeds', addresses })
   world.run(12_000)

@@ -1,4 +1,7 @@
-/** Facts: small ones spread, large ones are pulled, in order and without gaps; some are refused. */
+/**
+ * Tests node metadata in a simulated cluster: small entries are gossiped, large ones are pulled,
+ * updates apply in order, and quotas are enforced.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { decode } from '../../src/gossip/wire/codec.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -18,7 +21,7 @@ function allHold(world: World, of: VirtualHost, key: string, value: number[] | u
   return world.live.every((host) => factOf(world, host, of, key)?.join() === value?.join())
 }
 
-describe.each(seeds(1, 2))('a small fact (seed %i)', (seed) => {
+describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
   const { world, hosts } = formed(12, { seed })
   const owner = nth(hosts, 4)
   const since = world.now
@@ -29,20 +32,20 @@ describe.each(seeds(1, 2))('a small fact (seed %i)', (seed) => {
   world.tell(owner, { kind: 'publish', key: 'load', value: null })
   const undone = world.until(() => allHold(world, owner, 'load', undefined), 3000)
 
-  test('is known to all within a second, and each is told once', () => {
+  test('reaches all nodes within a second, with one event each', () => {
     expect(took).toBeLessThanOrEqual(1000)
     expect(told.map(({ by }) => by).sort()).toEqual(hosts.map(({ name }) => name).sort())
     expect(new Set(told.flatMap(({ event }) => event.keys))).toEqual(new Set(['load']))
   })
 
-  test('is deleted for all within a second', () => {
+  test('is deleted on all nodes within a second', () => {
     expect(undone).toBeLessThanOrEqual(1000)
     world.run(3000)
     expect(whole(world)).toBe(true)
   })
 })
 
-test('a large fact goes by stream, and arrives whole (seed 3)', () => {
+test('a large metadata entry is sent over a stream and arrives intact (seed 3)', () => {
   const { world, hosts } = formed(8, { seed: 3 })
   const owner = nth(hosts, 2)
   const value = Uint8Array.from({ length: 20_000 }, (_, i) => i % 251)
@@ -55,7 +58,7 @@ test('a large fact goes by stream, and arrives whole (seed 3)', () => {
   expect(largest).toBeGreaterThan(20_000)
 })
 
-test('60 KiB of facts on each node reach all, and a node that starts again (seed 6)', () => {
+test('60 KiB of metadata per node reaches all nodes, including one that restarts (seed 6)', () => {
   const { world, hosts } = formed(5, { seed: 6 })
   const value = (host: number, part: number): Uint8Array =>
     Uint8Array.from({ length: 20 * 1024 }, (_, i) => (host * 31 + part * 7 + i) % 251)
@@ -75,7 +78,7 @@ test('60 KiB of facts on each node reach all, and a node that starts again (seed
   expect(world.until(() => isWhole(again, again), 5000, 100)).toBeDefined()
 })
 
-describe.each(seeds(4, 5))('many updates in a row, with loss and overtaking (seed %i)', (seed) => {
+describe.each(seeds(4, 5))('rapid metadata updates with loss and reordering (seed %i)', (seed) => {
   const link = { loss: 0.2, late: 0.3, repeated: 0.1 }
   const { world, hosts } = formed(6, { seed, link })
   const owner = nth(hosts, 1)
@@ -98,11 +101,11 @@ describe.each(seeds(4, 5))('many updates in a row, with loss and overtaking (see
   world.onStep = () => undefined
   world.network.links.link = { ...world.network.links.link, loss: 0 }
 
-  test('are seen in order by everybody', () => {
+  test('are applied in order on every node', () => {
     expect(backwards).toEqual([])
   })
 
-  test('all arrive in the end', () => {
+  test('all arrive eventually', () => {
     expect(world.until(() => allHold(world, owner, 'count', [40]), 8000)).toBeDefined()
     expect(world.until(() => whole(world), 8000)).toBeDefined()
     for (let count = 1; count <= 40; count++) {
@@ -111,7 +114,7 @@ describe.each(seeds(4, 5))('many updates in a row, with loss and overtaking (see
   })
 })
 
-test('what is over the quota, or no key, is refused where it is published (seed 6)', () => {
+test('publishing rejects entries over the quota or with an invalid key length (seed 6)', () => {
   const { world, hosts } = formed(2, { seed: 6, settings: { factQuota: 1024 } })
   const owner = nth(hosts, 0)
   for (const [key, size] of [
@@ -132,7 +135,7 @@ test('what is over the quota, or no key, is refused where it is published (seed 
   expect(whole(world)).toBe(true)
 })
 
-test('one with a larger quota than the others is heard by them (seed 7)', () => {
+test('peers accept metadata from a node with a larger quota than their own (seed 7)', () => {
   const make: WorldOptions['make'] = (options, now, host) => {
     const factQuota = host.name === 'n1' ? 500_000 : 1024
     return new Node({ ...options, settings: { ...options.settings, factQuota } }, now)
@@ -145,7 +148,7 @@ test('one with a larger quota than the others is heard by them (seed 7)', () => 
   expect(counted(world, 'facts.overquota')).toBe(0)
 })
 
-test('what rumors missed is mended by comparison (seed 8)', () => {
+test('anti-entropy delivers metadata whose rumors were lost (seed 8)', () => {
   const { world, hosts } = formed(6, { seed: 8 })
   const [owner, deaf] = [nth(hosts, 1), nth(hosts, 4)]
   world.network.passes = (_, to) => to !== deaf
@@ -159,7 +162,7 @@ test('what rumors missed is mended by comparison (seed 8)', () => {
   expect(tales(world, 'member.down')).toEqual([])
 })
 
-test('who missed a fact and hears of the next one asks for both (seed 10)', () => {
+test('a node that missed an entry pulls it when the next one arrives (seed 10)', () => {
   const { world, hosts } = formed(6, { seed: 10 })
   const [owner, deaf] = [nth(hosts, 1), nth(hosts, 4)]
   world.network.passes = (_, to) => to !== deaf
@@ -172,7 +175,7 @@ test('who missed a fact and hears of the next one asks for both (seed 10)', () =
   expect(factOf(world, deaf, owner, 'first')).toEqual([1])
 })
 
-test('equal tables cause no comparison at all (seed 9)', () => {
+test('a converged cluster sends no anti-entropy messages (seed 9)', () => {
   const { world } = formed(12, { seed: 9 })
   let repairs = 0
   world.network.onSent = ({ bytes }) => {
@@ -185,7 +188,7 @@ test('equal tables cause no comparison at all (seed 9)', () => {
   expect(whole(world)).toBe(true)
 })
 
-test('a program that uses up the quota of its node does not keep that node from joining', () => {
+test('a node can join the ring even if its application has exhausted the metadata quota', () => {
   const { world, hosts } = founded(3, { seed: 2 })
   world.run(5000)
   const late = joiner(world, 'late')
@@ -199,14 +202,14 @@ test('a program that uses up the quota of its node does not keep that node from 
   expect(tales(world, 'command.refused')).toHaveLength(refused)
 })
 
-test('deleting a fact that is not there needs no room', () => {
+test('deleting a nonexistent entry succeeds with a full quota', () => {
   const { world, hosts } = formed(1, { seed: 1, settings: { factQuota: 1024 } })
   world.tell(nth(hosts, 0), { kind: 'publish', key: 'k', value: new Uint8Array(1000) })
   world.tell(nth(hosts, 0), { kind: 'publish', key: 'other', value: null })
   expect(tales(world, 'command.refused')).toEqual([])
 })
 
-test('a program may use its buffer again for the next value (seed 1)', () => {
+test('an application may reuse its buffer for the next published value (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1 })
   const [owner, other] = [nth(hosts, 0), nth(hosts, 1)]
   const value = Buffer.alloc(1)
@@ -218,7 +221,7 @@ test('a program may use its buffer again for the next value (seed 1)', () => {
   }
 })
 
-test('the smallest quota leaves room for the facts of the ring', () => {
+test("the ring's reserved metadata is accepted even with the smallest quota", () => {
   const world = new World({ seed: 1, settings: { factQuota: 1024 } })
   const host = world.add('n1')
   world.start(host)

@@ -1,6 +1,6 @@
 /**
- * A leave that follows its join at once: what was still to be told of the newcomer, and that it left,
- * travel in one introduction, which must not be taken for a sign of life.
+ * If a node leaves right after joining, its pending join rumor and its leave merge into one rumor,
+ * which peers must not treat as a sign of life.
  */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'

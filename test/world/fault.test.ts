@@ -1,4 +1,4 @@
-/** Faults as values: each does to hosts and wires what it says, and ends when it says. */
+/** Tests the simulator's fault injection: each fault has the specified effect and duration. */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { inflict, plan, type Fault, type FaultStep } from '../../simulations/fault.js'
@@ -11,7 +11,7 @@ function struck(seed: number, fault: Fault, span: number, count = 6): Formed {
   return cluster
 }
 
-test('a crash and a first start (seed 1)', () => {
+test('a crash fault stops a host, and a start fault starts only stopped hosts (seed 1)', () => {
   const { world, hosts } = struck(1, { kind: 'crash', nodes: ['n2'] }, 8000)
   expect(new Set(seenBy(world, world.live, nth(hosts, 1)))).toEqual(new Set(['down']))
   inflict(world, { kind: 'start', nodes: ['n2', 'n3'] })
@@ -40,14 +40,14 @@ test.each([
   expect([...new Set(endings)].sort()).toEqual(told)
 })
 
-describe('a restart', () => {
+describe('a restart fault', () => {
   test('with its disk is a new generation of the same node (seed 2)', () => {
     const { world, hosts } = struck(2, { kind: 'restart', nodes: ['n2'], disk: 'kept' }, 5000)
     expect(viewOf(world, nth(hosts, 0)).members).toHaveLength(6)
     expect(whole(world)).toBe(true)
   })
 
-  test('without its disk is somebody new (seed 3)', () => {
+  test('without its disk gives the node a new host ID (seed 3)', () => {
     const cluster = formed(6, { seed: 3 })
     const { hostId } = nth(cluster.hosts, 1)
     inflict(cluster.world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
@@ -58,7 +58,7 @@ describe('a restart', () => {
     expect(known).toHaveLength(7)
   })
 
-  test('with an old disk forgets what it had stored since (seed 4)', () => {
+  test('with an old disk loses the writes made since (seed 4)', () => {
     const { world, hosts } = formed(6, { seed: 4 })
     const host = nth(hosts, 1)
     inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'kept' })
@@ -71,7 +71,7 @@ describe('a restart', () => {
     expect(world.until(() => whole(world), 8000)).toBeDefined()
   })
 
-  test('with the disk that it had lost is the former one again (seed 16)', () => {
+  test('with a previously lost disk restores the former host ID (seed 16)', () => {
     const { world, hosts } = formed(6, { seed: 16 })
     const host = nth(hosts, 1)
     const { hostId, disk } = host
@@ -85,7 +85,7 @@ describe('a restart', () => {
   })
 })
 
-test('a new address is found by all (seed 5)', () => {
+test('a readdress fault moves a node, and peers learn the new address (seed 5)', () => {
   const { world, hosts } = struck(5, { kind: 'readdress', nodes: ['n3'] }, 6000)
   const host = nth(hosts, 2)
   expect(host.address).toBe('10.16.0.2:7946')
@@ -93,7 +93,7 @@ test('a new address is found by all (seed 5)', () => {
   expect(known?.address).toBe(host.address)
 })
 
-test('orders reach the nodes they name (seed 6)', () => {
+test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   const { world, hosts } = formed(6, { seed: 6 })
   inflict(world, { kind: 'publish', node: 'n1', key: 'role', value: 'é' })
   inflict(world, { kind: 'leave', nodes: ['n2'] })
@@ -106,7 +106,7 @@ test('orders reach the nodes they name (seed 6)', () => {
   expect(facts?.find(({ key }) => key === 'role')?.value).toEqual(new Uint8Array([0xc3, 0xa9]))
 })
 
-test('a stall is a stall, and blinking is many (seed 7)', () => {
+test('a blink fault pauses a node repeatedly (seed 7)', () => {
   const fault: Fault = { kind: 'blink', nodes: ['n2'], stop: 1900, run: 100, span: 8000 }
   const { world } = struck(7, fault, 9000)
   const stalls = tales(world, 'node.stalled')
@@ -114,8 +114,8 @@ test('a stall is a stall, and blinking is many (seed 7)', () => {
   expect(new Set(stalls.map(({ by }) => by))).toEqual(new Set(['n2']))
 })
 
-describe('wires', () => {
-  test('cut one way, for a while (seed 8)', () => {
+describe('network faults', () => {
+  test('cut drops traffic in one direction for the given span (seed 8)', () => {
     const all = ['n1', 'n2', 'n4', 'n5', 'n6']
     const fault: Fault = { kind: 'cut', from: ['n3'], to: all, span: 12_000 }
     const { world, hosts } = struck(8, fault, 12_000)
@@ -123,7 +123,7 @@ describe('wires', () => {
     expect(world.until(() => whole(world), 8000)).toBeDefined()
   })
 
-  test('cut and whole in turns (seed 9)', () => {
+  test('flipflop alternates between a cut and a working link (seed 9)', () => {
     const { world, hosts } = formed(6, { seed: 9 })
     const since = world.now
     let sent = 0
@@ -149,7 +149,7 @@ describe('wires', () => {
     expect(count(world.now)).toBe(0)
   })
 
-  test('slow one way, for a while (seed 11)', () => {
+  test('lag delays traffic in one direction only (seed 11)', () => {
     const { world } = formed(2, { seed: 11 })
     const took = (from: string, to: string): number => {
       const sent = world.now
@@ -170,7 +170,7 @@ describe('wires', () => {
     expect(took('n2', 'n1')).toBeLessThan(100)
   })
 
-  test('a share of the frames to a host comes twice (seed 12)', () => {
+  test('echo duplicates a fraction of the frames sent to a host (seed 12)', () => {
     const { world } = formed(2, { seed: 12 })
     const [one, other] = [world.host('n1'), world.host('n2')]
     const came: number[] = []
@@ -187,7 +187,7 @@ describe('wires', () => {
     expect(came.length).toBeLessThan(70)
   })
 
-  test('parted into sides, where the unnamed stay together (seed 10)', () => {
+  test('partition keeps all unlisted nodes on one side (seed 10)', () => {
     const fault: Fault = { kind: 'partition', sides: [['n1', 'n2']], span: 20_000 }
     const { world, hosts } = struck(10, fault, 20_000)
     expect(whole(world, hosts.slice(0, 2))).toBe(true)
@@ -195,7 +195,7 @@ describe('wires', () => {
     expect(world.until(() => whole(world), 8000)).toBeDefined()
   })
 
-  test('that lose what one host sends (seed 11)', () => {
+  test("lossy drops a fraction of one host's outgoing traffic (seed 11)", () => {
     const { world, hosts } = formed(6, { seed: 11 })
     inflict(world, { kind: 'lossy', nodes: ['n2'], way: 'out', share: 0.8, span: 5000 })
     const { barriers } = world.network
@@ -206,7 +206,7 @@ describe('wires', () => {
     expect(barriers.loss(nth(hosts, 1).index, 0, micros)).toBe(0)
   })
 
-  test('slower between two datacenters for a while', () => {
+  test('link temporarily overrides the delay between two datacenters', () => {
     const { world } = formed(3, { seed: 12 })
     const { links } = world.network
     const link = { delay: { kind: 'constant', of: 50 } } as const
@@ -217,7 +217,7 @@ describe('wires', () => {
     expect(links.between('dc2', 'dc1').delay.kind).toBe('uniform')
   })
 
-  test('lossy from one node to another, one way, for a while', () => {
+  test('link temporarily adds loss from one node to another, in one direction', () => {
     const { world, hosts } = formed(3, { seed: 14 })
     const { links } = world.network
     const [one, two, three] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
@@ -231,7 +231,7 @@ describe('wires', () => {
   })
 })
 
-test('a disk that fails for a while silences who needs it (seed 13)', () => {
+test('a disk fault fails writes for the given span (seed 13)', () => {
   const { world } = formed(4, { seed: 13 })
   inflict(world, { kind: 'disk', nodes: ['n2'], storing: 'fails', span: 2000 })
   inflict(world, { kind: 'rejoin', nodes: ['n2'] })
@@ -240,7 +240,7 @@ test('a disk that fails for a while silences who needs it (seed 13)', () => {
   expect(world.host('n2').storing).toBe('works')
 })
 
-test('a slow disk keeps its order, and a crash loses what is not written (seed 15)', () => {
+test('a slow disk keeps writes in order, and a crash loses pending writes (seed 15)', () => {
   const { world } = formed(2, { seed: 15 })
   const host = world.host('n2')
   inflict(world, { kind: 'writes', nodes: ['n2'], most: 500, span: 1000 })
@@ -264,7 +264,7 @@ test('a slow disk keeps its order, and a crash loses what is not written (seed 1
   expect(written).toHaveLength(5)
 })
 
-test('a script strikes at its times, in its order (seed 14)', () => {
+test('a fault script applies its steps at their scheduled times (seed 14)', () => {
   const { world, hosts } = formed(4, { seed: 14 })
   const from = world.now
   const steps: readonly FaultStep[] = [

@@ -1,12 +1,12 @@
 /**
- * What an address itself says of who lived there: another instance answers, or nobody listens. That
- * is evidence against the one that was probed, and none against the prober.
+ * If a different instance answers at a member's address, or the connection is refused, that is
+ * direct evidence against the member. It must not worsen the prober's local health.
  */
 import { describe, expect, test } from '@jest/globals'
 import { inflict } from '../../simulations/fault.js'
 import { counted, formed, nth, seenBy, tales } from './story.js'
 
-describe('hosts that come back without their disks (seed 1)', () => {
+describe('hosts that restart with empty disks (seed 1)', () => {
   const { world, hosts } = formed(12, { seed: 1 })
   const since = world.now
   const reborn = hosts.slice(4, 10)
@@ -14,18 +14,18 @@ describe('hosts that come back without their disks (seed 1)', () => {
   inflict(world, { kind: 'restart', nodes: reborn.map(({ name }) => name), disk: 'lost' })
   world.run(10_000)
 
-  test('answer for whom they followed, who is found dead', () => {
+  test('get their former instances marked down by answering probes meant for them', () => {
     expect(counted(world, 'probes.displaced')).toBeGreaterThan(0)
     const down = tales(world, 'member.down', since).map(({ event }) => event.member.hostId)
     expect([...new Set(down)].sort()).toEqual([...former].sort())
   })
 
-  test('make nobody distrust himself', () => {
+  test("do not affect any node's local health", () => {
     expect(tales(world, 'health.changed', since)).toEqual([])
   })
 })
 
-test('most of a cluster dead at once make no survivor distrust himself (seed 2)', () => {
+test("a crash of most of the cluster does not affect the survivors' local health (seed 2)", () => {
   const { world, hosts } = formed(12, { seed: 2 })
   const since = world.now
   inflict(world, { kind: 'crash', nodes: hosts.slice(2).map(({ name }) => name) })
@@ -35,7 +35,7 @@ test('most of a cluster dead at once make no survivor distrust himself (seed 2)'
     expect(seenBy(world, world.live, dead)).toEqual(['down', 'down'])
 })
 
-test('one that hears from nobody finds them gone at its own pace (seed 3)', () => {
+test('an isolated node eventually marks all its peers down (seed 3)', () => {
   const { world, hosts } = formed(24, { seed: 3 })
   const names = hosts.map(({ name }) => name)
   inflict(world, { kind: 'partition', sides: [names.slice(0, 1), names.slice(1)], span: 200_000 })

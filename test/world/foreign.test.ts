@@ -1,4 +1,7 @@
-/** Another cluster on the same wires: refused and named on both sides, nothing merged. */
+/**
+ * Tests contact between different clusters on one network: both sides reject and report each other,
+ * and never merge.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -13,7 +16,7 @@ import { epochOf, founded, heal, joiner, part, settle } from './ring-story.js'
 import { counter, digests, formed, memberOf, nth, tales, viewOf, whole } from './story.js'
 
 describe.each(seeds(1, 2))(
-  'a node of another cluster that takes ours for its seed (seed %i)',
+  'a node of another cluster that uses a member as its seed (seed %i)',
   (seed) => {
     const { world, hosts } = formed(3, { seed })
     const [seedHost] = hosts
@@ -23,7 +26,7 @@ describe.each(seeds(1, 2))(
     world.start(guest, [nth(hosts, 0).address])
     world.run(40_000)
 
-    test('is named here, and we are named there', () => {
+    test('causes cluster.foreign events on both sides', () => {
       const told = tales(world, 'cluster.foreign')
       const here = told.filter(({ by }) => by === seedHost?.name).map(({ event }) => event)
       const there = told.filter(({ by }) => by === 'guest').map(({ event }) => event)
@@ -35,7 +38,7 @@ describe.each(seeds(1, 2))(
       )
     })
 
-    test('is told of once in a while, not at each try', () => {
+    test('is reported occasionally, not on every attempt', () => {
       expect(tales(world, 'cluster.foreign').length).toBeLessThanOrEqual(4)
       expect(counter(world, nth(hosts, 0), 'junk.foreign')).toBeGreaterThan(20)
     })
@@ -50,7 +53,7 @@ describe.each(seeds(1, 2))(
   },
 )
 
-test('two clusters that name each other as seeds stay two (seed 3)', () => {
+test('two clusters that list each other as seeds stay separate (seed 3)', () => {
   const { world, hosts } = formed(3, { seed: 3 })
   const guests = ['g1', 'g2', 'g3'].map((name) => world.add(name))
   const first = nth(guests, 0)
@@ -67,7 +70,7 @@ test('two clusters that name each other as seeds stay two (seed 3)', () => {
   expect(whole(world, guests)).toBe(true)
 })
 
-test('a packet with our mark and the name of another cluster is refused (seed 4)', () => {
+test('a packet with the local cluster tag but another cluster name is rejected (seed 4)', () => {
   const { world, hosts } = formed(2, { seed: 4 })
   const [host, peer] = [nth(hosts, 0), nth(hosts, 1)]
   const before = digests(world)
@@ -87,8 +90,8 @@ test('a packet with our mark and the name of another cluster is refused (seed 4)
   expect(tales(world, 'cluster.foreign').map(({ event }) => event.cluster)).toEqual(['elsewhere'])
 })
 
-describe('two rings of one name', () => {
-  test('that take each other for seeds are named on both sides, and merge nothing (seed 5)', () => {
+describe('two rings with the same cluster name', () => {
+  test('report each other and do not merge if one uses the other as a seed (seed 5)', () => {
     const { world, hosts, guests } = twoRings(5)
     const rows = (host: VirtualHost) => viewOf(world, host).members.map(({ name }) => name)
     world.tell(nth(hosts, 0), { kind: 'seeds', addresses: [nth(guests, 0).address] })
@@ -109,7 +112,7 @@ describe('two rings of one name', () => {
     }
   })
 
-  test('do not hear of each other by a newcomer between them, who joins neither (seed 6)', () => {
+  test('are not bridged by a node with seeds in both, which joins neither (seed 6)', () => {
     const { world, hosts, guests } = twoRings(6)
     const between = world.add('between')
     world.start(between, [nth(hosts, 0).address, nth(guests, 0).address])
@@ -127,11 +130,12 @@ describe('two rings of one name', () => {
 })
 
 /**
- * Machines change hands: the address of a dead member goes to a new host, whose only seed is in another ring of the same
- * name. The old ring goes on pinging that address, and the seed's name resolves late, or the seed is just restarting.
+ * A dead member's address is reused by a new host whose only seed is in another ring with the same
+ * cluster name. The old ring keeps pinging that address while the seed's name resolves late or the
+ * seed restarts.
  */
 test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
-  'a new host joins the ring of its seeds, whoever speaks to it first (seed %i)',
+  'a new host joins the ring of its seeds even if another ring contacts it first (seed %i)',
   (seed) => {
     const { world, hosts, guests } = twoRings(seed)
     const random = Random.from(seed)
@@ -157,7 +161,7 @@ test.each(Array.from({ length: sample(40, 8) }, (_, i) => i + 20))(
   },
 )
 
-/** Two clusters of the same name, each with its own ring. */
+/** Creates two clusters with the same name, each with its own ring. */
 function twoRings(seed: number) {
   const world = new World({ seed, expect: 2 })
   const [hosts, guests] = [
@@ -172,7 +176,7 @@ function twoRings(seed: number) {
   return { world, hosts: hosts ?? [], guests: guests ?? [] }
 }
 
-test('a newcomer that was cut off before it had the record is answered when it accuses members, and joins (seed 1)', () => {
+test('a node partitioned before it received the ring record joins after the partition heals (seed 1)', () => {
   const { world, hosts } = founded(3, { seed: 1 })
   const newcomer = joiner(world, 'new')
   world.until(() => viewOf(world, newcomer).members.length > hosts.length, 1000, 0.1)
@@ -183,8 +187,9 @@ test('a newcomer that was cut off before it had the record is answered when it a
   expect(world.until(() => whole(world) && epochOf(newcomer) > 1, 30_000)).toBeDefined()
 })
 
-// A node that is woken at a deadline which does not pass would turn without end, so its part is asked here.
-test('a ring that fell silent is forgotten at the very deadline, however its time rounds', () => {
+// Calls the learner directly, because a deadline that never passes would make a simulated node spin
+// forever.
+test('a silent foreign ring is forgotten exactly at its deadline despite floating-point rounding', () => {
   const { hosts } = founded(1, { seed: 1 })
   const { learner } = Reflect.get(known(nth(hosts, 0).node, 'it runs'), 'chain') as Chain
   for (const heard of [35_254.485, 40_000.1, 50_000.3]) {

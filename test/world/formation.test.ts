@@ -1,4 +1,7 @@
-/** A cluster comes to be: whoever is started finds the others by one seed, and all agree. */
+/**
+ * Tests cluster formation: nodes discover each other through one seed and converge on the same
+ * view.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { scramble } from '../../src/base/random.js'
 import { World, type WorldOptions } from '../../simulations/world.js'
@@ -22,7 +25,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   })
 })
 
-test('fifty agents form a cluster, and speak of a handful of views on the way (seed 4)', () => {
+test('fifty agents form a cluster with at most two view changes per node on average (seed 4)', () => {
   const world = new World({ seed: 4 })
   world.boot(50)
   expect(world.until(() => whole(world), 3000, 250)).toBeDefined()
@@ -56,7 +59,7 @@ test('agents that start one after the other find each other too (seed 5)', () =>
   expect(world.until(() => whole(world), 2000)).toBeDefined()
 })
 
-test('a single join is published by everybody within two seconds (seed 6)', () => {
+test('every node emits view.changed for a single join within two seconds (seed 6)', () => {
   const world = new World({ seed: 6 })
   const hosts = world.boot(12)
   world.run(8000)
@@ -68,7 +71,7 @@ test('a single join is published by everybody within two seconds (seed 6)', () =
   expect(told.map(({ event }) => event.joined)).toEqual(hosts.map(() => [late.hostId]))
 })
 
-/** Everything that was sent and told, as one number. */
+/** Runs a scenario and hashes all its messages and events. */
 function traceOf(seed: number): { hash: number; messages: number } {
   const world = new World({ seed, link: { loss: 0.1, repeated: 0.05, late: 0.05 } })
   let hash = 0
@@ -95,14 +98,14 @@ function textHash(start: number, text: string): number {
   return scramble(hash, text.length)
 }
 
-test('the same seed gives the same bytes and events, another seed others (seeds 7 and 8)', () => {
+test('messages and events are determined by the seed (seeds 7 and 8)', () => {
   const first = traceOf(7)
   expect(first.messages).toBeGreaterThan(200)
   expect(traceOf(7)).toEqual(first)
   expect(traceOf(8)).not.toEqual(first)
 })
 
-test('one that sends only small datagrams reads the larger ones of the others (seed 8)', () => {
+test("a node with a small datagram limit still accepts its peers' larger datagrams (seed 8)", () => {
   const make: WorldOptions['make'] = (options, now, host) => {
     const { settings } = options
     return new Node(

@@ -1,5 +1,6 @@
 /**
- * What the swarm has found, as it was shrunk: each of these failed once, and shows what was wrong.
+ * Regression tests: minimized scenarios in which the swarm (randomized simulation) found a bug.
+ * Each comment describes the original failure.
  */
 import { expect, test } from '@jest/globals'
 import { run } from '../../simulations/run.js'
@@ -19,9 +20,10 @@ const many = Array.from({ length: 24 }, (_, index) => `n${index + 1}`)
 
 const found: readonly Found[] = [
   {
-    // n10 started anew and left while n8 was apart from it; by the time that n8 was told, that was
-    // older than the floor and not believed, so n8 held the earlier generation for down for ever.
-    story: 'whoever holds an earlier generation is told that it left, however long ago',
+    // n10 restarted and left while n8 was partitioned from it. When n8 learned of the leave, the
+    // tombstone was older than `tombstoneFloor` and was ignored, so n8 kept the earlier generation
+    // as down forever.
+    story: 'a node that knows an earlier generation accepts a leave of any age',
     seed: 101314,
     scenario: {
       name: 'swarm-101314',
@@ -42,9 +44,10 @@ const found: readonly Found[] = [
     },
   },
   {
-    // n1 probed n2 once more just after it had left, and stood still so often that the tombstone was
-    // dropped before the probe ended: its row was nobody's, and n1 ended with an assertion.
-    story: 'a probe does not outlast the row of whom it asks',
+    // n1 probed n2 just after n2 had left, and paused so often that the tombstone was dropped
+    // before the probe ended. The probe then referred to an empty member slot and failed an
+    // assertion.
+    story: 'dropping a member while it is being probed is safe',
     seed: 73135,
     scenario: {
       name: 'swarm-73135',
@@ -61,9 +64,9 @@ const found: readonly Found[] = [
     },
   },
   {
-    // n2 was cut off when n3 left, and came back after the floor: n1 took it for one that had begun
-    // its life only then and dropped the tombstone, which n2 had never heard of.
-    story: 'a tombstone is kept for one that comes back after the floor',
+    // n2 was partitioned when n3 left, and returned after `tombstoneFloor`. n1 treated n2 as newly
+    // started and dropped the tombstone, which n2 had never received.
+    story: 'a tombstone is kept for a member that returns after its minimum age',
     seed: 836,
     scenario: {
       name: 'swarm-836',
@@ -102,9 +105,9 @@ const found: readonly Found[] = [
     },
   },
   {
-    // One banned it in the generation it had met, the other in the one before: their tables differed
-    // for ever, and no tombstone was collected any more.
-    story: 'a ban is known in one generation, wherever it was heard of',
+    // Two nodes recorded the same ban with different generations. Their tables never converged,
+    // which stopped all tombstone collection.
+    story: 'bans recorded with different generations converge',
     seed: 41,
     scenario: {
       name: 'swarm-41',
@@ -122,9 +125,9 @@ const found: readonly Found[] = [
     },
   },
   {
-    // n7 knew n2, n4 and n5 before it started anew and had not met them since: it held the tombstone
-    // for acknowledged by all, dropped it, and was told after the heal that n6 is down.
-    story: 'a tombstone is kept for those that are missing since a restart',
+    // n7 restarted and had not yet reached n2, n4 and n5. It considered the tombstone of n6
+    // acknowledged by all and dropped it, then relearned n6 as down after the partition healed.
+    story: 'a tombstone is kept for members not yet reached after a restart',
     seed: 11_403,
     scenario: plain(11_403, {
       nodes: [place('n2', 425), place('n4', 272), place('n5', 116), place('n6'), place('n7', 340)],
@@ -149,8 +152,8 @@ const found: readonly Found[] = [
     }),
   },
   {
-    // n2 showed a table with the tombstone that its disk had refused, and crashed.
-    story: 'who has not stored a tombstone does not acknowledge it',
+    // n2 acknowledged a tombstone that it had failed to write to disk, and then crashed.
+    story: 'a node does not acknowledge a tombstone that it failed to persist',
     seed: 15_101,
     scenario: plain(15_101, {
       nodes: [place('n1', 3919), place('n2', 4671), place('n3', 7596)],
@@ -165,8 +168,8 @@ const found: readonly Found[] = [
     }),
   },
   {
-    // As before, with a disk that never answered the write.
-    story: 'a write that was never answered is given again before it counts',
+    // n8 acknowledged a tombstone whose disk write never completed, and then crashed.
+    story: 'a tombstone write that hangs is retried before it is acknowledged',
     seed: 14_527,
     scenario: plain(14_527, {
       nodes: [place('n6'), place('n7'), place('n8')],
@@ -181,7 +184,7 @@ const found: readonly Found[] = [
     }),
   },
   {
-    story: 'a disk that refuses a tombstone until its node drains gives no acknowledgement',
+    story: 'a node whose disk fails until it drains does not acknowledge a tombstone',
     seed: 11_324,
     scenario: plain(11_324, {
       nodes: [place('n2', 275), place('n7', 36), place('n8', 157)],
@@ -196,9 +199,9 @@ const found: readonly Found[] = [
     }),
   },
   {
-    // n8 had forgotten n4, for it had been out of touch for longer than the floor, and never met it
-    // again; once n7 was removed nobody was left that it knew to wait for.
-    story: 'a tombstone is kept for one that was only told of',
+    // n8 had forgotten n4 after being out of contact for longer than `tombstoneFloor`. Once n7 was
+    // removed, n8 knew of no member whose acknowledgement it had to wait for.
+    story: 'a tombstone is kept for a member known only from gossip',
     seed: 42_319,
     scenario: plain(42_319, {
       nodes: [place('n4', 471), place('n6', 2624), place('n7', 5658), place('n8', 4617)],
@@ -217,9 +220,9 @@ const found: readonly Found[] = [
     }),
   },
   {
-    // Nobody could relay for it, so it distrusted itself and looked at one of them in nine seconds.
-    // Three seeds found this, of 24 to 28 nodes; it needed three minutes.
-    story: 'the last survivor of many finds all of them dead',
+    // With no relays left, the survivor's local health degraded until it probed only one member
+    // every nine seconds. Detection took three minutes in clusters of 24 to 28 nodes.
+    story: 'the only survivor of 24 nodes marks all others down in time',
     seed: 10_364,
     scenario: plain(10_364, {
       nodes: many.map((name) => place(name)),
@@ -231,7 +234,7 @@ const found: readonly Found[] = [
   },
 ]
 
-/** A scenario on links that lose nothing, in which all that is drawn beside the steps is left out. */
+/** Builds a scenario with default, lossless links. */
 function plain(seed: number, scenario: Omit<Scenario, 'name' | 'links'>): Scenario {
   return { name: `swarm-${seed}`, links: [], ...scenario }
 }

@@ -1,4 +1,7 @@
-/** Founding a ring: all who are expected, or nobody; and never two rings that share a node. */
+/**
+ * Tests ring bootstrap: it waits for all expected nodes, and never creates two rings that share a
+ * node.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -7,15 +10,15 @@ import { sample } from '../soak.js'
 import { nth, tales } from './story.js'
 import { epochOf, founded, heal, membersIn, part, recordOf, ringOf, settle } from './ring-story.js'
 
-describe('founding', () => {
-  test.each([1, 2, 3, 5, 12])('%i nodes found one ring, soon', (count) => {
+describe('ring bootstrap', () => {
+  test.each([1, 2, 3, 5, 12])('with %i nodes quickly creates a single ring', (count) => {
     const { world, hosts } = founded(count, { seed: count })
     expect(new Set(hosts.map((host) => ringOf(host).current?.digest)).size).toBe(1)
     expect(recordOf(nth(hosts, 0)).members).toHaveLength(count)
     expect(world.now).toBeLessThan(2500 + count * 450)
   })
 
-  test('waits for all of those expected, and says nothing of a ring before', () => {
+  test('waits until all expected nodes have started', () => {
     const world = new World({ seed: 4, expect: 4 })
     const hosts = world.boot(3)
     world.run(20_000)
@@ -25,7 +28,7 @@ describe('founding', () => {
     settle(world, world.hosts, ({ members }) => members.length === 4)
   })
 
-  test('does not happen among agents that expect nobody', () => {
+  test('does not happen unless a cluster size is expected', () => {
     const world = new World({ seed: 5 })
     const hosts = world.boot(3)
     world.run(20_000)
@@ -38,7 +41,7 @@ describe('founding', () => {
   })
 
   test('does not happen beside a ring that has lost its majority', () => {
-    // Each may found a ring alone.
+    // Every node expects only one member, so each could bootstrap a ring alone.
     const { world, hosts } = founded(1, { seed: 7 })
     const add = (name: string): VirtualHost => {
       const host = world.add(name)
@@ -53,7 +56,7 @@ describe('founding', () => {
     expect(epochOf(late)).toBe(0)
   })
 
-  test('does not happen once a member of a ring was met, though that is out of reach now', () => {
+  test('does not happen after contact with a ring member that is now unreachable', () => {
     const { world, hosts } = founded(1, { seed: 7 })
     const late = world.add('n2')
     world.start(late, [nth(hosts, 0).address])
@@ -83,7 +86,7 @@ describe('founding', () => {
     },
   )
 
-  test('by an operator takes in all who are there', () => {
+  test('by an operator includes all running nodes, and is rejected the second time', () => {
     const world = new World({ seed: 6 })
     const hosts = world.boot(3)
     world.run(3000)
@@ -95,7 +98,7 @@ describe('founding', () => {
     ])
   })
 
-  test('by an operator needs no more agents than are there, though they expect more', () => {
+  test('by an operator succeeds with fewer nodes than expected', () => {
     const world = new World({ seed: 1, expect: 3 })
     const hosts = world.boot(2)
     world.run(3000)
@@ -106,7 +109,7 @@ describe('founding', () => {
     settle(world, world.hosts, ({ members }) => members.length === 3)
   })
 
-  test('by an operator goes on when another agent comes meanwhile', () => {
+  test('by an operator completes if another agent starts meanwhile', () => {
     for (let seed = 1; seed <= 4; seed++) {
       const world = new World({ seed })
       const hosts = world.boot(3)
@@ -122,7 +125,7 @@ describe('founding', () => {
     }
   })
 
-  test('outlives a crash of any founder between its pledge and the end', () => {
+  test('completes if a node crashes and restarts after the first bootstrap vote', () => {
     for (let seed = 1; seed <= sample(8, 2); seed++) {
       const world = new World({ seed, expect: 3 })
       const hosts = world.boot(3)

@@ -1,4 +1,7 @@
-/** Rings whose record is as full as readers take: they go on, and say what no longer fits. */
+/**
+ * Tests rings whose record is at the decoder's limits: they keep working and report what no longer
+ * fits.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -23,7 +26,7 @@ import {
 } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** Settings in the longest list that readers take. */
+/** The largest number of settings that the record decoder accepts. */
 const MOST = 4096
 
 function settings(count: number): RingRecord['config'] {
@@ -41,7 +44,10 @@ function following({ record, digest }: EncodedRecord, more: Partial<RingRecord>)
   return known(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
 }
 
-/** Three nodes whose disks get a further record while they are down. */
+/**
+ * Bootstraps three nodes, then restarts them with a further record, containing `config`, written to
+ * their disks.
+ */
 function full(config: RingRecord['config'], write?: (held: EncodedRecord) => Uint8Array): Founded {
   const { world, hosts } = founded(3, { seed: 1 })
   world.run(5000)
@@ -56,7 +62,7 @@ function full(config: RingRecord['config'], write?: (held: EncodedRecord) => Uin
   return { world, hosts }
 }
 
-test('with as many settings as fit, the next one is refused with advice, and other changes go on', () => {
+test('at the settings limit, a further setting is rejected with advice, and other changes still work', () => {
   const { world, hosts } = full(settings(MOST - 1))
   const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
   world.run(5000)
@@ -72,7 +78,10 @@ test('with as many settings as fit, the next one is refused with advice, and oth
   settle(world, hosts, ({ config }) => config.length === MOST - 1)
 })
 
-/** The record that released programs decided on when one more was set: nothing that we write is like it. */
+/**
+ * Encodes a record with one setting too many. Released versions could decide such a record; the
+ * current encoder cannot produce it.
+ */
 function tooLong(held: EncodedRecord): Uint8Array {
   const { bytes } = following(held, { why: ['app.! is set to 1'] })
   const [count, more] = [Uint8Array.of(0x80, 0x20), Uint8Array.of(0x81, 0x20)]
@@ -88,7 +97,7 @@ function tooLong(held: EncodedRecord): Uint8Array {
   return Buffer.concat([bytes.subarray(0, at), more, entry, bytes.subarray(at + count.length)])
 }
 
-describe('a ring that was frozen by a decision that nobody can read', () => {
+describe('a ring blocked by an accepted value that no node can decode', () => {
   const accept = (held: EncodedRecord): Uint8Array => {
     const ballot = { round: 7, by: nth(held.record.members, 0).hostId }
     const accepted = { ballot, value: tooLong(held) }
@@ -96,7 +105,7 @@ describe('a ring that was frozen by a decision that nobody can read', () => {
     return voteBytes({ ...NOTHING_RESTORED.vote, epoch, ballots: 99, promised: ballot, accepted })
   }
 
-  test('goes on with newer programs, although all have accepted it', () => {
+  test('recovers with the current version, although all voters accepted the value', () => {
     const { world, hosts } = full(settings(MOST), accept)
     const first = nth(hosts, 0)
     const value = known(first.disk.get(ringKeys.vote), 'a vote')
@@ -114,7 +123,7 @@ describe('a ring that was frozen by a decision that nobody can read', () => {
     expect(tales(world, 'ring.unreadable').length).toBeGreaterThan(0)
   })
 
-  test('that is so only for what every reader refuses', () => {
+  test('discards a value only if no version could decode it', () => {
     const { hosts } = founded(1, { seed: 2 })
     const held = known(nth(hosts, 0).node?.record, 'a record')
     const longest = following(held, { config: settings(MOST) })
@@ -122,12 +131,12 @@ describe('a ring that was frozen by a decision that nobody can read', () => {
     expect(decodeRecord(tooLong(longest))).toBeUndefined()
     expect(isUnreadable(longest.bytes)).toBe(false)
     expect(isUnreadable(longest.bytes.subarray(1))).toBe(false)
-    // A later program may have another format, and nodes that act on it.
+    // A newer version may use another format that some nodes can read and act on.
     expect(isUnreadable(Uint8Array.of(9, ...tooLong(longest).subarray(1)))).toBe(false)
   })
 })
 
-test('a node says that it cannot read the record of another', () => {
+test("a node emits ring.unreadable once if it cannot decode a peer's record", () => {
   const { world, hosts } = founded(2, { seed: 4 })
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   const clusterId = n2.node?.record?.digest ?? ''
@@ -140,11 +149,11 @@ test('a node says that it cannot read the record of another', () => {
   expect(told).toEqual([['n1', 7]])
 })
 
-describe('a node that was removed so long ago that the record has forgotten it', () => {
+describe('a removed node that is no longer listed in the record', () => {
   test.each([
     ['one record', 1],
     ['many records', 5],
-  ])('never joins again, and says why, after it has missed %s', (_, missed) => {
+  ])('does not rejoin, and reports why, after missing %s', (_, missed) => {
     const { world, hosts } = founded(4, { seed: 3 })
     world.run(5000)
     const removed = nth(hosts, 3)
@@ -170,7 +179,7 @@ describe('a node that was removed so long ago that the record has forgotten it',
   })
 })
 
-test('a node that has joined takes a late answer from before for no proof that it left', () => {
+test('a joined node does not mistake a delayed pre-join record for its removal', () => {
   const { world, hosts } = founded(3, { seed: 4 })
   const first = nth(hosts, 0)
   const before = known(first.node?.record, 'a record')

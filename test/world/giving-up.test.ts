@@ -1,6 +1,6 @@
 /**
- * Nodes are given up because they are dead. A removal that others refuse, that is taken back, or whose
- * node is heard from again is over: it does not come true at the next change or the next restart.
+ * A removal is meant for a dead node. If it is rejected or cancelled, or the node comes back, the
+ * request must end and must not take effect at a later change or restart.
  */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
@@ -26,7 +26,7 @@ function remove(world: World, by: VirtualHost, who: VirtualHost): void {
   intend(world, by, { kind: 'remove', hostIds: [who.hostId], loseData: false })
 }
 
-/** Five nodes, of which n5 has been dead for 8 s when n1 is asked to remove it. */
+/** Creates five nodes, crashes n5, and requests its removal through n1 after 8 s. */
 function dying(): Founded {
   const { world, hosts } = founded(5, { seed: 1 })
   keyspace(world, hosts)
@@ -36,8 +36,8 @@ function dying(): Founded {
   return { world, hosts }
 }
 
-test('a removal that the others refused does not come true at the next change', () => {
-  // The same seed runs alike: when, and by whom, is the removal proposed?
+test('a removal that the voters rejected does not take effect with the next change', () => {
+  // Runs are deterministic, so a first run reveals when and by which node the removal is proposed.
   const first = dying()
   first.world.run(6000)
   const found = tales(first.world, 'ring.proposed').find(({ at }) => at > 8000)
@@ -45,7 +45,7 @@ test('a removal that the others refused does not come true at the next change', 
   const { world, hosts } = dying()
   const n5 = nth(hosts, 4)
   world.run(at + 4 - world.now)
-  // The proposer does not hear that n5 is back, the others do.
+  // All nodes except the proposer learn that n5 is back.
   world.network.passes = (a, b) => {
     const ends = [a.name, b.name]
     return !(ends.includes('n5') && ends.includes(by))
@@ -64,7 +64,10 @@ test('a removal that the others refused does not come true at the next change', 
   expect(membersIn(recordOf(n5))).toEqual(ALL)
 })
 
-/** Three of five are down, so nothing can change, and n1 is asked to remove n5. */
+/**
+ * Crashes three of five nodes, so the ring has no quorum, and requests the removal of n5 through
+ * n1.
+ */
 function frozen(): Founded {
   const { world, hosts } = founded(5, { seed: 2 })
   for (const host of hosts.slice(2)) world.crash(host)
@@ -79,7 +82,7 @@ function start(world: World, hosts: readonly VirtualHost[]): void {
 }
 
 describe('a removal that waits for a majority', () => {
-  test('is over once its node is heard from again', () => {
+  test('is withdrawn once the node is up again', () => {
     const { world, hosts } = frozen()
     const n5 = nth(hosts, 4)
     start(world, hosts.slice(2))
@@ -96,7 +99,7 @@ describe('a removal that waits for a majority', () => {
     expect(membersIn(recordOf(n5))).toEqual(ALL)
   })
 
-  test('is over then, though the disk of the agent that was asked refuses to note it', () => {
+  test('is withdrawn even if the requesting agent cannot persist the withdrawal', () => {
     const { world, hosts } = frozen()
     const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
     n1.storing = 'fails'
@@ -108,7 +111,7 @@ describe('a removal that waits for a majority', () => {
     expect(membersIn(recordOf(n1))).toEqual(ALL)
   })
 
-  test('is taken back by whoever is asked to, and stays so', () => {
+  test('can be cancelled through another agent, and stays cancelled', () => {
     const { world, hosts } = frozen()
     const [n1, n2, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
     const [hold] = ringOf(n2).holds
@@ -122,12 +125,12 @@ describe('a removal that waits for a majority', () => {
     expect(there.flatMap((host) => ringOf(host).intents)).toEqual([])
     expect(ringOf(n1).own).toEqual([])
     expect(membersIn(recordOf(n1))).toEqual(ALL)
-    // It can be asked for again.
+    // The removal can be requested again.
     remove(world, n1, n5)
     settle(world, there, ({ members }) => members.length === 4)
   })
 
-  test('ends with the agent that was asked', () => {
+  test('is withdrawn if the requesting agent restarts', () => {
     const { world, hosts } = frozen()
     const n1 = nth(hosts, 0)
     world.crash(n1)
@@ -141,7 +144,7 @@ describe('a removal that waits for a majority', () => {
   })
 })
 
-describe('a node that stays up is not given up at its next restart', () => {
+describe('a live node is not removed at its next restart', () => {
   function restarted({ world, hosts }: Founded, host: VirtualHost): void {
     world.run(40_000)
     world.crash(host)
@@ -152,7 +155,7 @@ describe('a node that stays up is not given up at its next restart', () => {
     expect(hosts.map((each) => membersIn(recordOf(each)))).toEqual(hosts.map(() => names))
   }
 
-  test.each(['n5', 'db5'])('by the agent that was asked to remove it (now %s)', (name) => {
+  test.each(['n5', 'db5'])('because of an earlier removal request (node now named %s)', (name) => {
     let isRenamed = false
     const make: WorldOptions['make'] = (options, now, host) =>
       new Node({ ...options, ...(isRenamed && host.name === 'n5' && { name }) }, now)
@@ -169,7 +172,7 @@ describe('a node that stays up is not given up at its next restart', () => {
     expect(tales(found.world, 'ring.withdrawn')).toMatchObject([{ by: 'n1', event: { code } }])
   })
 
-  test('by a successor that hears of the ring only once it is back', () => {
+  test('because of a replacement node that reached the ring only after the node was back', () => {
     const found = founded(3, { seed: 3 })
     const { world, hosts } = found
     const away = hosts.slice(1)

@@ -1,9 +1,11 @@
-/** The heap against a stable sort: whatever is pushed and taken, in whatever turns. */
+/**
+ * Checks the simulator's event heap against a stable sort, for any interleaving of pushes and pops.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Heap } from '../../simulations/heap.js'
 
-test('entries come by time, equal times in the order in which they were pushed', () => {
+test('entries are popped by time, and in insertion order for equal times', () => {
   const turn = fc.oneof(fc.nat(9), fc.constant(null))
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 400 }), (turns) => {
@@ -35,7 +37,7 @@ test('entries come by time, equal times in the order in which they were pushed',
   )
 })
 
-test('thousands of entries, more than it was made for', () => {
+test('the heap grows beyond its initial capacity and stays sorted', () => {
   const heap = new Heap<undefined>()
   for (let i = 0; i < 5000; i++) heap.push((i * 7919) % 5003, 1, i, 0, undefined)
   const times: number[] = []
@@ -47,6 +49,6 @@ test('thousands of entries, more than it was made for', () => {
   expect(times).toEqual([...times].sort((a, b) => a - b))
 })
 
-test('a time between two microseconds is no time', () => {
+test('a time that is not a whole number of microseconds throws', () => {
   expect(() => new Heap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow('is whole')
 })

@@ -1,4 +1,7 @@
-/** What one message says of several members at once, and numbers near the limit of what is believed. */
+/**
+ * Tests handcrafted gossip messages with numbers near the protocol limit, or with an unknown
+ * sender.
+ */
 import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { NUMBER_LIMIT, type MemberIntroduction } from '../../src/gossip/wire/claim.js'
@@ -8,7 +11,7 @@ import type { World } from '../../simulations/world.js'
 import { letter, type Letter } from './letters.js'
 import { digests, formed, nth, tales, whole } from './story.js'
 
-/** Somebody whom nobody has met. */
+/** An identity that no node knows. */
 const stranger: Identity = identityOf({
   hostId: hostIdFromWords(1, 2, 3, 4),
   generation: 1_700_000_000,
@@ -24,7 +27,7 @@ function identityIn(host: VirtualHost): Identity {
   return known(host.node, host.name).table.identity(0)
 }
 
-/** Gives the first host a message as if the second had sent it. */
+/** Delivers a message to the first host as if the second host had sent it. */
 function tell(world: World, hosts: readonly VirtualHost[], given: Partial<Letter>): void {
   const [to, from] = [nth(hosts, 0), nth(hosts, 1)]
   world.inject(to.address, from.address, letter({ sender: identityIn(from).tag, ...given }))
@@ -37,7 +40,7 @@ function introduced(
   return { kind: 'introduction', identity, state: 'alive', incarnation: 0, age: 0, ...more }
 }
 
-test('an incarnation near the limit keeps no views apart: its member begins a new generation (seed 1)', () => {
+test('views still converge after a message with an incarnation near the limit (seed 1)', () => {
   const { world, hosts } = formed(5, { seed: 1 })
   tell(world, hosts, { incarnation: NUMBER_LIMIT - 1 })
   world.run(30_000)
@@ -45,7 +48,7 @@ test('an incarnation near the limit keeps no views apart: its member begins a ne
   expect(whole(world)).toBe(true)
 })
 
-test('a ban that is as old as a number can say keeps no newcomer from the others (seed 2)', () => {
+test('a ban with the maximum age does not prevent a new node from joining (seed 2)', () => {
   const { world, hosts } = formed(4, { seed: 2 })
   tell(world, hosts, {
     rumors: [introduced(stranger, { state: 'removed', age: NUMBER_LIMIT - 1 })],
@@ -56,7 +59,7 @@ test('a ban that is as old as a number can say keeps no newcomer from the others
   expect(whole(world)).toBe(true)
 })
 
-test('the clock of an unknown sender is not that of the member that it tells of (seed 3)', () => {
+test("an unknown sender's clock is not attributed to a member named in its rumors (seed 3)", () => {
   const { world, hosts } = formed(5, { seed: 3 })
   const sender = stranger.tag
   tell(world, hosts, {

@@ -1,4 +1,7 @@
-/** Earlier records come from others to whoever was away, and outlast the end of everybody. */
+/**
+ * Tests that the history of ring records is fetched from peers if missing, and survives a full
+ * restart.
+ */
 import { expect, test } from '@jest/globals'
 import type { World } from '../../simulations/world.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -20,7 +23,7 @@ function epochs(host: VirtualHost): number[] {
 
 const upTo = (last: number): number[] => Array.from({ length: last }, (_, i) => i + 1)
 
-test('a node that joins learns all that came before it', () => {
+test('a joining node fetches all earlier ring records', () => {
   const { world, hosts } = founded(3, { seed: 1 })
   change(world, hosts, 4)
   const fresh = joiner(world, 'n4')
@@ -32,7 +35,7 @@ test('a node that joins learns all that came before it', () => {
   expect(epochs(fresh).length).toBeGreaterThan(5)
 })
 
-test('records are still there after all have started again, and go on from there', () => {
+test('the record history survives a full restart and keeps growing', () => {
   const { world, hosts } = founded(3, { seed: 2 })
   change(world, hosts, 4)
   for (const host of hosts) world.crash(host)
@@ -42,7 +45,7 @@ test('records are still there after all have started again, and go on from there
   expect(hosts.map(epochs)).toEqual([upTo(6), upTo(6), upTo(6)])
 })
 
-test('a node that lost what it kept learns it again, though it was not away', () => {
+test('a node that lost its record history refetches it even though its epoch is current', () => {
   const { world, hosts } = founded(3, { seed: 3 })
   change(world, hosts, 4)
   const third = nth(hosts, 2)

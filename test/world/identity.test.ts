@@ -1,11 +1,11 @@
-/** Who is who: names, addresses and identities that more than one lays claim to. */
+/** Tests conflicts between nodes that use the same name, address or host ID. */
 import { describe, expect, test } from '@jest/globals'
 import { seeds } from '../soak.js'
 import { formed, memberOf, nth, seenBy, tales, viewOf, whole } from './story.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 
-test('two that claim one name both stay, and everybody says so once (seed 1)', () => {
+test('two nodes with the same name both stay members, and every node reports the conflict once (seed 1)', () => {
   const { world, hosts } = formed(4, { seed: 1 })
   const twin = world.add('n2')
   world.start(twin, [nth(hosts, 0).address])
@@ -18,7 +18,7 @@ test('two that claim one name both stay, and everybody says so once (seed 1)', (
   expect(tales(world, 'address.conflict')).toEqual([])
 })
 
-test('a name whose conflict ended may be in conflict again (seed 2)', () => {
+test('a name conflict is reported again if it recurs (seed 2)', () => {
   const { world, hosts } = formed(3, { seed: 2 })
   const twin = world.add('n2')
   world.start(twin, [nth(hosts, 0).address])
@@ -30,7 +30,7 @@ test('a name whose conflict ended may be in conflict again (seed 2)', () => {
   expect(tales(world, 'name.conflict').filter(({ by }) => by === 'n1')).toHaveLength(2)
 })
 
-describe.each(seeds(3, 4))('one that advertises the address of another (seed %i)', (seed) => {
+describe.each(seeds(3, 4))("a node that advertises another node's address (seed %i)", (seed) => {
   const { world, hosts } = formed(5, { seed })
   const owner = nth(hosts, 1)
   const wrong = world.add('wrong')
@@ -39,7 +39,7 @@ describe.each(seeds(3, 4))('one that advertises the address of another (seed %i)
   const since = world.now
   world.run(30_000)
 
-  test('makes the conflict known with both host ids', () => {
+  test('causes an address conflict event with both host IDs', () => {
     const conflicts = tales(world, 'address.conflict', since)
     expect(conflicts.length).toBeGreaterThan(0)
     for (const { event } of conflicts) {
@@ -57,7 +57,7 @@ describe.each(seeds(3, 4))('one that advertises the address of another (seed %i)
   })
 })
 
-/** Another host that starts from a copy of the first one's data directory. */
+/** Adds a host with a copy of another host's data directory. */
 function copied(world: World, from: VirtualHost): VirtualHost {
   const copy = world.add('copy')
   copy.hostId = from.hostId
@@ -65,14 +65,14 @@ function copied(world: World, from: VirtualHost): VirtualHost {
   return copy
 }
 
-describe.each(seeds(5, 6))('an identity copied and started elsewhere (seed %i)', (seed) => {
+describe.each(seeds(5, 6))('a data directory copied to another host (seed %i)', (seed) => {
   const { world, hosts } = formed(5, { seed })
   const original = nth(hosts, 3)
   const copy = copied(world, original)
   world.start(copy)
   world.run(10_000)
 
-  test('stops the older one, which says where the other is', () => {
+  test("stops the older instance, which reports the clone's address", () => {
     const conflicts = tales(world, 'identity.conflict')
     expect(conflicts.map(({ by }) => by)).toEqual([original.name])
     expect(conflicts[0]?.event.address).toBe(copy.address)
@@ -86,7 +86,7 @@ describe.each(seeds(5, 6))('an identity copied and started elsewhere (seed %i)',
   })
 })
 
-test('a copy of the same generation is told apart by its address (seed 7)', () => {
+test('a clone with the same generation is detected by its address (seed 7)', () => {
   const { world, hosts } = formed(4, { seed: 7 })
   const original = nth(hosts, 2)
   world.crash(original)
@@ -100,7 +100,7 @@ test('a copy of the same generation is told apart by its address (seed 7)', () =
   expect(world.live.length).toBeLessThanOrEqual(4)
 })
 
-test('a copy that begins later with the same generation, by a clock that is behind, is told apart too (seed 7)', () => {
+test('a clone that starts later with the same generation, due to a slow clock, is detected (seed 7)', () => {
   const { world, hosts } = formed(4, { seed: 7 })
   const original = nth(hosts, 2)
   world.crash(original)
@@ -115,7 +115,7 @@ test('a copy that begins later with the same generation, by a clock that is behi
   expect(whole(world)).toBe(true)
 })
 
-test('one whose disk was restored from an old copy, its clock behind, is no copy of itself (seed 8)', () => {
+test('a node restored from a backup with a slow clock does not conflict with its own past (seed 8)', () => {
   const { world, hosts } = formed(4, { seed: 8 })
   const host = nth(hosts, 2)
   const backup = new Map(host.disk)

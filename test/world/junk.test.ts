@@ -1,4 +1,4 @@
-/** Bytes that nobody should have sent: junk of every kind, and true messages of the past. */
+/** Tests that malformed messages and replayed old messages do not affect a cluster. */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import { decode } from '../../src/gossip/wire/codec.js'
@@ -30,7 +30,9 @@ function noise(random: Random, size: number): Uint8Array {
   return Uint8Array.from({ length: size }, () => random.int(256))
 }
 
-/** What the receiver is bound to count as junk, and nothing but. */
+/**
+ * Returns whether the decoder rejects the bytes, so that the receiver must count them as malformed.
+ */
 function isJunk(bytes: Uint8Array, via: 'datagram' | 'stream'): boolean {
   return 'kind' in decode(bytes, via === 'stream' ? 1_048_576 : 1400)
 }
@@ -40,7 +42,7 @@ function counted(world: World, host: VirtualHost): number {
   return counts.reduce((sum, [name, count]) => sum + (name.startsWith('junk.') ? count : 0), 0)
 }
 
-describe.each(seeds(1, 2, 3))('junk at full speed (seed %i)', (seed) => {
+describe.each(seeds(1, 2, 3))('a flood of malformed messages (seed %i)', (seed) => {
   const { world, hosts } = formed(4, { seed })
   const random = Random.from(seed).fork('junk')
   const samples: Uint8Array[] = []
@@ -61,18 +63,18 @@ describe.each(seeds(1, 2, 3))('junk at full speed (seed %i)', (seed) => {
   }
   world.run(5000)
 
-  test('is counted, every piece of it', () => {
+  test('is counted exactly', () => {
     expect(expected).toBeGreaterThan(4000)
     expect(counted(world, target)).toBe(expected)
   })
 
-  test('changes nothing that anybody believes', () => {
+  test('changes no view and causes no event', () => {
     expect(digests(world)).toEqual(before)
     expect(world.told.filter(({ at }) => at >= since)).toEqual([])
   })
 })
 
-test('single bits that flip on the way break nothing that lasts (seed 4)', () => {
+test('single-bit errors cause no lasting damage (seed 4)', () => {
   const { world } = formed(4, { seed: 4 })
   const random = Random.from(4).fork('flips')
   const sent: Sent[] = []
@@ -81,7 +83,7 @@ test('single bits that flip on the way break nothing that lasts (seed 4)', () =>
   world.network.onSent = () => undefined
   for (const { bytes, to, from, via } of sent) {
     const flipped = Uint8Array.from(bytes)
-    // The head names the cluster and the sender; what follows is its word.
+    // Skip the start of the header, which identifies the cluster and the sender.
     const place = 12 + random.int(Math.max(1, flipped.length - 12))
     flipped[place] = (flipped[place] ?? 0) ^ (1 << random.int(8))
     world.inject(to, from.address, flipped, via)
@@ -92,7 +94,7 @@ test('single bits that flip on the way break nothing that lasts (seed 4)', () =>
   expect(calledDown(world)).toEqual([])
 })
 
-/** A life full of events: a refutation, a crash, a leave, a restart, a newcomer. */
+/** Records all messages of a run with a refutation, a crash, a leave, a restart and a join. */
 function history(seed: number): { world: World; sent: Sent[] } {
   const { world, hosts } = formed(7, { seed })
   const sent: Sent[] = []
@@ -114,7 +116,7 @@ function history(seed: number): { world: World; sent: Sent[] } {
   return { world, sent }
 }
 
-describe.each(seeds(5, 6))('every message of a rich past, sent again (seed %i)', (seed) => {
+describe.each(seeds(5, 6))('replaying every message of an eventful run (seed %i)', (seed) => {
   const { world, sent } = history(seed)
   const before = digests(world)
   const since = world.now
@@ -133,14 +135,14 @@ describe.each(seeds(5, 6))('every message of a rich past, sent again (seed %i)',
     expect(digests(world)).toEqual(before)
   })
 
-  test('is no event for anybody', () => {
+  test('causes no events', () => {
     expect(told).toEqual([])
     expect(namesOf(world.live)).toEqual(['late', 'n1', 'n2', 'n5', 'n6', 'n7'])
     expect(whole(world)).toBe(true)
   })
 })
 
-test('a message larger than any honest one is junk on both channels (seed 7)', () => {
+test('an oversized datagram or stream frame is counted as malformed (seed 7)', () => {
   const { world, hosts } = formed(2, { seed: 7 })
   const [host, peer] = [nth(hosts, 0), nth(hosts, 1)]
   world.inject(host.address, peer.address, new Uint8Array(1401))

@@ -1,4 +1,7 @@
-/** Whoever keeps no rows never says that it has copied some, and does not come into such a ring. */
+/**
+ * Tests rings whose nodes have different kinds of store, or lose their data. A node without a store
+ * must not join a ring that holds data, or acknowledge streaming.
+ */
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../src/base/settings.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -25,7 +28,7 @@ function keeps(world: World, hosts: readonly VirtualHost[], kind: string): void 
   world.run(2000)
 }
 
-test('a node without rows does not join a ring whose members keep some, and says why', () => {
+test('a node without a store does not join a ring whose members have one, and reports why', () => {
   const { world, hosts } = founded(3, { seed: 21, keepsData: true })
   keyspace(world, hosts)
   keeps(world, hosts, 'kv')
@@ -37,7 +40,7 @@ test('a node without rows does not join a ring whose members keep some, and says
   expect(refused?.event.reason).toMatch(
     /^this node uses no store, but members of the ring use the built-in store: n\d, n\d, n\d$/,
   )
-  // The same the other way round; and who is like the others comes in.
+  // A node with an external store is rejected too. It joins once its store kind matches.
   keeps(world, [fourth], 'own')
   world.run(31_000)
   expect(membersIn(recordOf(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3'])
@@ -46,7 +49,7 @@ test('a node without rows does not join a ring whose members keep some, and says
   expect(membersIn(recordOf(nth(hosts, 0)))).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
 })
 
-test('a member without rows acknowledges no copy while others keep some', () => {
+test('a member without a store does not acknowledge streaming if other members hold data', () => {
   const { world, hosts } = founded(4, { seed: 22 })
   keyspace(world, hosts)
   const [first, last] = [nth(hosts, 0), nth(hosts, 3)]
@@ -60,7 +63,7 @@ test('a member without rows acknowledges no copy while others keep some', () => 
   expect(last.node?.ringView().copies).toEqual([])
 })
 
-test('where nobody keeps rows there is nothing to wait for', () => {
+test('a leave does not wait for streaming if no member has a store', () => {
   const { world, hosts } = founded(4, { seed: 22 })
   keyspace(world, hosts)
   intend(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 1).hostId, force: false })
@@ -69,7 +72,7 @@ test('where nobody keeps rows there is nothing to wait for', () => {
 })
 
 test.each([3, 1])(
-  'one that comes back without its disk takes its own place, unless rows are lost by that (%i copies)',
+  'a node that restarts with an empty disk replaces its former self unless that loses data (RF %i)',
   (copies) => {
     const { world, hosts } = founded(4, { seed: 23 })
     keyspace(world, hosts, copies)
@@ -90,7 +93,7 @@ test.each([3, 1])(
   },
 )
 
-test('one that was ended by Ctrl-C, and comes back without its disk, takes its own place too', () => {
+test('a node stopped with Ctrl-C and restarted with an empty disk replaces its former self', () => {
   const { world, hosts } = founded(3, { seed: 3 })
   const lost = nth(hosts, 2)
   world.tell(lost, { kind: 'leave' })
@@ -103,7 +106,7 @@ test('one that was ended by Ctrl-C, and comes back without its disk, takes its o
   expect(recordOf(lost).banned).toMatchObject([{ as: 'replaced' }])
 })
 
-test('a newcomer that was ended by Ctrl-C while it copied does not keep the next one out for ever', () => {
+test('a joining node stopped with Ctrl-C while streaming does not block the next join', () => {
   const settings = withDefaults(ringSettings, { joinerPatience: 1000 })
   const { world, hosts } = founded(3, {
     seed: 3,

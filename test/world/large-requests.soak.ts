@@ -1,4 +1,7 @@
-/** Requests that are large together: a proposal carries all that are pending, and travels in one frame. */
+/**
+ * Tests change requests whose total size is large. A proposal carries the pending requests and must
+ * fit one frame.
+ */
 import { expect, test } from '@jest/globals'
 import { OWN_MAX } from '../../src/cluster/intent.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
@@ -8,7 +11,7 @@ import { nth, tales } from './story.js'
 test('a ring decides on more requests than fit into one proposal', () => {
   const { world, hosts } = founded(32, { seed: 1 })
   const value = 'x'.repeat(16_000)
-  // As a script does that every host runs when it starts.
+  // Simulates a startup script that runs on every host.
   for (const host of hosts)
     for (const name of ['app.rules', 'app.schema'])
       intend(world, host, { kind: 'configure', name, value })
@@ -18,7 +21,7 @@ test('a ring decides on more requests than fit into one proposal', () => {
   expect(ringOf(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema']) // prettier-ignore
 })
 
-test('requests that wait are given other values only as long as the disk has room for them', () => {
+test('updating pending requests with larger values is rejected once they exceed their storage limit', () => {
   const { world, hosts } = founded(1, { seed: 1 })
   for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
     for (let i = 0; i < OWN_MAX; i++)

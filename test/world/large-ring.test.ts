@@ -1,6 +1,6 @@
 /**
- * Changes of a ring so large that a committee votes for all: of 52 nodes here, of a hundred in the
- * soak. The same with a thousand stands in docs/benchmarks.md.
+ * Tests changes in a ring so large that only a committee votes: 52 nodes, or 100 in the soak run.
+ * See docs/benchmarks.md for 1,000 nodes.
  */
 import { expect, test } from '@jest/globals'
 import { ringed } from '../../simulations/ringed.js'
@@ -10,7 +10,7 @@ import { recordOf, settle, recordedReasons } from './ring-story.js'
 
 const nodes = sample(100, 52)
 
-test('a join settles in a few seconds, in three records', () => {
+test('a join into a large ring completes within 8 s, in three records', () => {
   const world = ringed({ nodes })
   world.run(5000)
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
@@ -23,7 +23,7 @@ test('a join settles in a few seconds, in three records', () => {
   ])
 })
 
-test('a seat of the committee does not stay with a dead node, though nothing else happens', () => {
+test('a dead committee member is replaced even if no other change is pending', () => {
   const world = ringed({ nodes })
   world.run(5000)
   const { committee } = recordOf(nth(world.hosts, 0))
@@ -35,7 +35,7 @@ test('a seat of the committee does not stay with a dead node, though nothing els
   expect(recordOf(nth(world.live, 0)).moves).toEqual([])
 })
 
-test('those of one rack that crash at once are given up by one change, with autoReplace on', () => {
+test('with autoReplace, nodes of one rack that crash together are removed in one change', () => {
   const config = [
     { name: 'autoReplace', value: 'true' },
     { name: 'autoReplaceAfter', value: '300' },

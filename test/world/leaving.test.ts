@@ -1,4 +1,7 @@
-/** Leaving and draining: known at once, never mistaken for a failure, never undone by itself. */
+/**
+ * Tests graceful leave and drain: peers learn of them at once, do not mistake them for failures,
+ * and do not resurrect the node.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { tagOf } from '../../src/gossip/identity.js'
 import { seeds } from '../soak.js'
@@ -19,16 +22,16 @@ describe.each([
   const early = tales(world, 'member.left', since)
   world.run(12_000)
 
-  test('everybody knows at once, for it tells each of them', () => {
+  test('every peer is notified directly within 10 ms', () => {
     expect(early.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
   })
 
-  test('it is told that it may stop, and stops', () => {
+  test('the node emits self.left and stops', () => {
     expect(tales(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([false])
     expect(leaver.node).toBeUndefined()
   })
 
-  test('nobody suspects it or calls it down', () => {
+  test('peers mark the node left, without suspecting it or marking it down', () => {
     expect(tales(world, 'member.suspect', since)).toEqual([])
     expect(tales(world, 'member.down', since)).toEqual([])
     expect(tales(world, 'cut.detected', since)).toEqual([])
@@ -36,7 +39,7 @@ describe.each([
   })
 })
 
-test('leaving is known to all although three of ten datagrams are lost (seed 5)', () => {
+test('all peers learn of a leave although three in ten packets are lost (seed 5)', () => {
   const { world, hosts } = formed(12, { seed: 5 })
   const { link } = world.network.links
   world.network.links.link = { ...link, loss: 0.3 }
@@ -47,7 +50,7 @@ test('leaving is known to all although three of ten datagrams are lost (seed 5)'
   expect(tales(world, 'member.down')).toEqual([])
 })
 
-test('the only other member hears of it although the first farewell is lost (seed 12)', () => {
+test('the only peer learns of a leave even if the first leave message is lost (seed 12)', () => {
   const { world, hosts } = formed(2, { seed: 12 })
   const [witness, leaver] = [nth(hosts, 0), nth(hosts, 1)]
   world.network.passes = () => false
@@ -59,7 +62,7 @@ test('the only other member hears of it although the first farewell is lost (see
 })
 
 describe.each(seeds(6, 7))(
-  'one that crashed before another left returns with its old view (seed %i)',
+  'a node that missed a leave restarts with its stale view (seed %i)',
   (seed) => {
     const { world, hosts } = formed(6, { seed })
     const [leaver, ignorant] = [nth(hosts, 1), nth(hosts, 4)]
@@ -71,20 +74,20 @@ describe.each(seeds(6, 7))(
     world.start(ignorant)
     world.run(15_000)
 
-    test('the one that left does not come back by its word', () => {
+    test('the stale view does not resurrect the departed node', () => {
       const ups = tales(world, 'member.up', since).map(({ event }) => event.member.name)
       expect(ups).not.toContain(leaver.name)
       expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'left'))
     })
 
-    test('it joins by its stored view alone, and learns of the leave', () => {
+    test('the node rejoins from its persisted view and learns of the leave', () => {
       expect(seen(world, ignorant, leaver)).toBe('left')
       expect(whole(world)).toBe(true)
     })
   },
 )
 
-test('one that left may begin again, as a new generation (seed 8)', () => {
+test('a node that left can restart with a new generation (seed 8)', () => {
   const { world, hosts } = formed(5, { seed: 8 })
   const leaver = nth(hosts, 2)
   const before = memberOf(world, leaver, leaver.hostId)?.generation ?? 0
@@ -95,7 +98,7 @@ test('one that left may begin again, as a new generation (seed 8)', () => {
   expect(memberOf(world, nth(hosts, 0), leaver.hostId)?.generation).toBeGreaterThan(before)
 })
 
-test('one that left may rejoin without ending its process, and accuses nobody (seed 9)', () => {
+test('a node that left can rejoin in the same process without suspecting its peers (seed 9)', () => {
   const { world, hosts } = formed(5, { seed: 9 })
   const leaver = nth(hosts, 2)
   leaver.quits = false
@@ -111,7 +114,7 @@ test('one that left may rejoin without ending its process, and accuses nobody (s
   expect(whole(world)).toBe(true)
 })
 
-describe.each(seeds(10, 11))('one that drains (seed %i)', (seed) => {
+describe.each(seeds(10, 11))('a node that drains (seed %i)', (seed) => {
   const { world, hosts } = formed(8, { seed })
   const drained = nth(hosts, 5)
   const since = world.now
@@ -120,7 +123,7 @@ describe.each(seeds(10, 11))('one that drains (seed %i)', (seed) => {
   const early = tales(world, 'member.down', since)
   world.run(10_000)
 
-  test('is down for all within a second, not left', () => {
+  test('is marked down, not left, by all peers within a second', () => {
     expect(early.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
     expect(new Set(seenBy(world, world.live, drained))).toEqual(new Set(['down']))
     expect(tales(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([true])
@@ -134,42 +137,45 @@ describe.each(seeds(10, 11))('one that drains (seed %i)', (seed) => {
   })
 })
 
-test('the last but one leaves, and the last is content (seed 12)', () => {
+test('the remaining node has a correct view after its only peer leaves (seed 12)', () => {
   const { world, hosts } = formed(2, { seed: 12 })
   world.tell(nth(hosts, 0), { kind: 'leave' })
   world.run(10_000)
   expect(whole(world, [nth(hosts, 1)])).toBe(true)
 })
 
-describe.each(seeds(13, 14))('one that lives and is said to have left (seed %i)', (seed) => {
-  const { world, hosts } = formed(5, { seed })
-  const [liar, host] = [nth(hosts, 0), nth(hosts, 3)]
-  const tag = (of: string): number => tagOf(of, memberOf(world, liar, of)?.generation ?? 0)
-  const about = tag(host.hostId)
-  const before = memberOf(world, liar, host.hostId)?.generation ?? 0
-  const left = { kind: 'claim', about, state: 'left', incarnation: 0, accusers: [] } as const
-  const sender = tag(liar.hostId)
-  for (const other of hosts.slice(1, 3)) {
-    world.inject(other.address, liar.address, letter({ sender, rumors: [left] }))
-  }
-  world.run(10_000)
+describe.each(seeds(13, 14))(
+  'a live node that is falsely rumored to have left (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(5, { seed })
+    const [liar, host] = [nth(hosts, 0), nth(hosts, 3)]
+    const tag = (of: string): number => tagOf(of, memberOf(world, liar, of)?.generation ?? 0)
+    const about = tag(host.hostId)
+    const before = memberOf(world, liar, host.hostId)?.generation ?? 0
+    const left = { kind: 'claim', about, state: 'left', incarnation: 0, accusers: [] } as const
+    const sender = tag(liar.hostId)
+    for (const other of hosts.slice(1, 3)) {
+      world.inject(other.address, liar.address, letter({ sender, rumors: [left] }))
+    }
+    world.run(10_000)
 
-  test('begins a new generation, which all take for what it is', () => {
-    expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual([host.name])
-    expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(before)
-    expect(whole(world)).toBe(true)
-  })
+    test('starts a new generation, which all peers accept', () => {
+      expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual([host.name])
+      expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(before)
+      expect(whole(world)).toBe(true)
+    })
 
-  test('stored that generation before it spoke of it', () => {
-    const now = memberOf(world, host, host.hostId)?.generation ?? 0
-    world.crash(host)
-    world.start(host)
-    expect(world.until(() => whole(world), 3000)).toBeDefined()
-    expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(now)
-  })
-})
+    test('persists that generation, so a restart uses a higher one', () => {
+      const now = memberOf(world, host, host.hostId)?.generation ?? 0
+      world.crash(host)
+      world.start(host)
+      expect(world.until(() => whole(world), 3000)).toBeDefined()
+      expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(now)
+    })
+  },
+)
 
-test('one that begins a new generation observes those who count on it from then on (seed 1)', () => {
+test('after a generation change, a node monitors exactly the members that list it as an observer (seed 1)', () => {
   const { world, hosts } = formed(12, { seed: 1 })
   const reborn = nth(hosts, 4)
   world.tell(reborn, { kind: 'rejoin' })
@@ -180,7 +186,7 @@ test('one that begins a new generation observes those who count on it from then 
   expect(observed.map(({ name }) => name)).toEqual(counting.map(({ name }) => name))
 })
 
-test('the evidence says of a member that drains that it announced this itself (seed 1)', () => {
+test('the evidence log shows that a drained member announced its own shutdown (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1 })
   const [stays, stops] = [nth(hosts, 0), nth(hosts, 1)]
   const why = (): string | undefined => stays.node?.evidence(stops.hostId).at(-1)?.detail
@@ -189,7 +195,7 @@ test('the evidence says of a member that drains that it announced this itself (s
   expect(why()).toBe('it announced its shutdown')
 })
 
-test('after a long outage nobody is told to start a member that had left (seed 1)', () => {
+test('after a long outage, a member that had left is not retried as a seed (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1 })
   const stays = nth(hosts, 0)
   world.tell(nth(hosts, 1), { kind: 'leave' })

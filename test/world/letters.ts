@@ -1,4 +1,4 @@
-/** Letters written by hand, in the bytes of the codec: what no honest node would send. */
+/** Encodes handcrafted gossip messages, including ones that a correct node would never send. */
 import { Writer } from '../../src/base/bytes.js'
 import { closeSection, openSection, SECTION, writeHead } from '../../src/gossip/wire/codec.js'
 import { markOf } from '../../src/gossip/wire/cluster-identity.js'
@@ -12,11 +12,11 @@ export interface Letter {
   readonly incarnation?: number
   readonly rumors?: readonly Rumor[]
   readonly cluster?: string
-  /** The cluster that the head is marked with, if not the one named. */
+  /** The cluster whose tag goes into the header, if different from `cluster`. */
   readonly marked?: string
-  /** Name the cluster in full, as an introduction does. */
+  /** Whether to include the section with the full cluster name. */
   readonly named?: boolean
-  /** What the wall clock of the sender shows, in epoch milliseconds. */
+  /** The sender's wall clock, in epoch milliseconds. */
   readonly clock?: number
 }
 

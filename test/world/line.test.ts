@@ -1,6 +1,6 @@
 /**
- * Held lines: a process that ends is known to all within a second, and what only looks like an end
- * kills nobody.
+ * Tests liveness connections: a process exit is detected cluster-wide within a second, and other
+ * connection failures cause no false positives.
  */
 import { describe, expect, test } from '@jest/globals'
 import { inflict, type Fault } from '../../simulations/fault.js'
@@ -12,7 +12,7 @@ import { calledDown, counted, formed, lastToKnow, namesOf, nth, tales, whole } f
 
 const SEEDS = sample(4, 1)
 
-describe('who crashes is known to all', () => {
+describe('a crash is detected by all nodes', () => {
   test.each([
     { of: 2, victims: 1, within: 500 },
     { of: 3, victims: 1, within: 500 },
@@ -35,7 +35,7 @@ describe('who crashes is known to all', () => {
     }
   })
 
-  test('and why, by those who saw it and by those who heard of it (seed 9)', () => {
+  test('with evidence that names the observer whose connection was refused (seed 9)', () => {
     const { world, hosts } = formed(12, { seed: 9 })
     const { hostId } = nth(hosts, 4)
     world.crash(nth(hosts, 4))
@@ -48,7 +48,7 @@ describe('who crashes is known to all', () => {
     }
   })
 
-  test('also when those who observed it crash with it, by its silence (from seed 1 on)', () => {
+  test('by probing if its observers crash with it (from seed 1 on)', () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { world, hosts } = formed(20, { seed })
       const since = world.now
@@ -59,7 +59,7 @@ describe('who crashes is known to all', () => {
     }
   })
 
-  test('but a machine that goes closes nothing, and is suspected first (seed 10)', () => {
+  test('only after a suspicion if the machine fails without closing connections (seed 10)', () => {
     const { world } = formed(12, { seed: 10 })
     const since = world.now
     inflict(world, { kind: 'outage', nodes: ['n5'] })
@@ -69,11 +69,11 @@ describe('who crashes is known to all', () => {
   })
 })
 
-describe('nobody is called down', () => {
+describe('no node is marked down', () => {
   const others = ['n1', 'n2', 'n4', 'n5', 'n6', 'n7', 'n8']
   const to = ['n3']
   const faults: Record<string, Fault> = {
-    'whose firewall refuses for a while': {
+    'if a firewall briefly refuses connections': {
       kind: 'refuse',
       from: others,
       to,
@@ -81,7 +81,7 @@ describe('nobody is called down', () => {
       datagrams: true,
       span: 1000,
     },
-    'whose proxy restarts': {
+    'if a proxy restarts': {
       kind: 'refuse',
       from: others,
       to,
@@ -89,7 +89,7 @@ describe('nobody is called down', () => {
       datagrams: false,
       span: 5000,
     },
-    'by one whose own way breaks': {
+    "if an observer's outgoing connections break": {
       kind: 'refuse',
       from: to,
       to: others,
@@ -97,7 +97,7 @@ describe('nobody is called down', () => {
       datagrams: true,
       span: 1000,
     },
-    'who stands still for a while': { kind: 'stall', nodes: to, span: 1300 },
+    'if a process pauses briefly': { kind: 'stall', nodes: to, span: 1300 },
   }
 
   test.each(Object.entries(faults))('%s (from seed 1 on)', (_, fault) => {
@@ -110,7 +110,7 @@ describe('nobody is called down', () => {
     }
   })
 
-  test('who is back within 0.3 s, and nobody suspects him (seed 11)', () => {
+  test('or suspected if a process restarts within 0.3 s (seed 11)', () => {
     const { world, hosts } = formed(8, { seed: 11 })
     world.crash(nth(hosts, 2))
     world.run(300)
@@ -121,7 +121,7 @@ describe('nobody is called down', () => {
   })
 })
 
-test('a peer that closes what is quiet is not called down, and called ever more seldom (seed 12)', () => {
+test('a peer that closes idle connections is not marked down, and reconnects back off (seed 12)', () => {
   const { world, hosts } = formed(2, { seed: 12 })
   const [one, other] = [nth(hosts, 0), nth(hosts, 1)]
   let calls = 0

@@ -1,4 +1,6 @@
-/** Bad wires: loss, repetition, overtaking, one way only, now and then. */
+/**
+ * Tests gossip on unreliable links: loss, duplication, reordering, one-way failures and flapping.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import type { World } from '../../simulations/world.js'
@@ -16,15 +18,15 @@ describe.each([
   world.run(20_000)
   const sent = packets(world) - before
 
-  test('nobody who lives is called down', () => {
+  test('no live node is marked down', () => {
     expect(calledDown(world, since)).toEqual([])
   })
 
-  test('the packets stay within a small multiple of those at rest', () => {
+  test('each node sends fewer than 25 packets per second', () => {
     expect(sent / hosts.length / 20).toBeLessThan(25)
   })
 
-  test('a crash is found all the same', () => {
+  test('a crash is still detected', () => {
     const victim = nth(hosts, 7)
     world.crash(victim)
     const found = world.until(
@@ -37,7 +39,7 @@ describe.each([
   })
 })
 
-test('with half of all datagrams lost, views are whole soon after it ends (seed 4)', () => {
+test('views converge soon after a period in which half of all packets are lost (seed 4)', () => {
   const { world } = formed(12, { seed: 4 })
   const { link } = world.network.links
   world.network.links.link = { ...link, loss: 0.5 }
@@ -51,7 +53,7 @@ test('a cluster forms although three of ten datagrams are lost (seed 5)', () => 
   expect(world.now).toBeLessThan(10_000)
 })
 
-test('datagrams that come twice or are overtaken change nothing (seed 6)', () => {
+test('duplicated and reordered datagrams have no effect (seed 6)', () => {
   const link = { repeated: 0.5, late: 0.3, lateMax: 120 }
   const { world, hosts } = formed(12, { seed: 6, link })
   world.run(15_000)
@@ -75,7 +77,7 @@ test('datagrams late by up to 3 s raise no false alarm (seed 7)', () => {
 describe.each([
   ['one pair', 8],
   ['one pair', 9],
-])('%s of which only one hears the other (seed %i)', (_, seed) => {
+])('%s of nodes with a one-way link failure (seed %i)', (_, seed) => {
   const { world, hosts } = formed(10, { seed })
   const [deaf, mute] = [nth(hosts, 2), nth(hosts, 5)]
   world.network.passes = (from, to) => !(from === mute && to === deaf)
@@ -83,18 +85,18 @@ describe.each([
   const before = packets(world)
   world.run(40_000)
 
-  test('nobody is called down, for others can reach both', () => {
+  test('neither is marked down, because other nodes reach both', () => {
     expect(calledDown(world, since)).toEqual([])
   })
 
-  test('there is no endless talk of it', () => {
+  test('traffic and refutations stay low', () => {
     expect((packets(world) - before) / hosts.length / 40).toBeLessThan(9)
     expect(counted(world, 'refutations')).toBeLessThan(5)
     expect(whole(world)).toBe(true)
   })
 })
 
-test('one whom nobody hears is called down once, and returns when it is heard (seed 10)', () => {
+test('a node whose outgoing packets are all lost is marked down once, and recovers with its link (seed 10)', () => {
   const { world, hosts } = formed(8, { seed: 10 })
   const mute = nth(hosts, 3)
   world.network.passes = (from) => from !== mute
@@ -109,7 +111,7 @@ test('one whom nobody hears is called down once, and returns when it is heard (s
   expect(tales(world, 'self.reborn')).toEqual([])
 })
 
-test('a link that comes and goes every second is no reason to call anybody down (seed 11)', () => {
+test('a link that flaps every second gets no node marked down (seed 11)', () => {
   const { world, hosts } = formed(10, { seed: 11 })
   const [left, right] = [nth(hosts, 1), nth(hosts, 6)]
   world.network.passes = (from, to) => {
@@ -121,7 +123,7 @@ test('a link that comes and goes every second is no reason to call anybody down 
   expect(whole(world)).toBe(true)
 })
 
-test('a member whose wire comes and goes makes no cut while it is back in time (seed 12)', () => {
+test('a member with repeated 900 ms outages causes no cut (seed 12)', () => {
   const { world, hosts } = formed(10, { seed: 12 })
   const flapper = nth(hosts, 6)
   const chance = Random.from(12).fork('flap')

@@ -1,4 +1,4 @@
-/** The voters of the locks as nodes seat them: at founding, and when members come and go. */
+/** Tests how lock voters are chosen at bootstrap and reconfigured as members join and leave. */
 import { expect, test } from '@jest/globals'
 import { Node } from '../../src/cluster/node.js'
 import { FEATURES } from '../../src/cluster/record/features.js'
@@ -9,12 +9,12 @@ import { nth } from './story.js'
 
 const SEED = 3
 
-/** Nothing is left to be handed over. */
+/** Returns whether no state transfer from previous lock voters is pending. */
 function rests({ locks }: RingRecord): boolean {
   return locks?.before.length === 0
 }
 
-test('a ring of new programs begins with locks, one with an older program among them without', () => {
+test('a ring bootstraps with locks enabled, unless one node is at feature level 1', () => {
   const { hosts } = founded(3, { seed: SEED })
   expect(recordOf(nth(hosts, 0))).toMatchObject({
     features: FEATURES,
@@ -28,7 +28,7 @@ test('a ring of new programs begins with locks, one with an older program among 
   expect(recordOf(nth(mixed.hosts, 0))).toMatchObject({ features: 1, locks: null })
 })
 
-test('agents that expect nobody say their level too, for an operator may have them found a ring', () => {
+test('a ring bootstrapped by an operator also starts at the current feature level', () => {
   const world = new World({ seed: SEED })
   const hosts = world.boot(3)
   world.run(3000)
@@ -36,7 +36,7 @@ test('agents that expect nobody say their level too, for an operator may have th
   settle(world, hosts, ({ features }) => features === FEATURES)
 })
 
-test('new voters take over without anybody who asks, and the last one that leaves waits', () => {
+test('lock voters are reconfigured automatically through joins and leaves, without a reset', () => {
   const { world, hosts } = founded(2, { seed: SEED })
   const third = joiner(world, 'n3')
   settle(world, [...hosts, third], (record) => rests(record) && record.locks?.voters.length === 3)

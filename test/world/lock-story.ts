@@ -1,4 +1,4 @@
-/** Words for the stories of the locks: who asks, who holds, and what was said of it. */
+/** Test helper that acquires and releases locks in a simulated cluster. */
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -10,7 +10,7 @@ export interface Said {
   readonly event: LockEvent
 }
 
-/** What the hosts of a world ask for, and hear. */
+/** Issues lock requests on behalf of hosts and records the resulting lock events. */
 export class Lockers {
   readonly said: Said[] = []
   private readonly world: World
@@ -25,7 +25,7 @@ export class Lockers {
     }
   }
 
-  /** @returns the claim */
+  /** @returns the ID of the lock request */
   ask(host: VirtualHost, name: string): number {
     const claim = ++this.claims
     this.world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name, note: host.name }] })
@@ -36,14 +36,17 @@ export class Lockers {
     this.world.tell(host, { kind: 'lock.release', claims })
   }
 
-  /** The token of a claim, once it was granted and as long as it was not lost. */
+  /** Returns the fencing token if the request currently holds its lock. */
   tokenOf(claim: number): number | undefined {
     const of = this.said.filter(({ event }) => 'claim' in event && event.claim === claim)
     const last = of.findLast(({ event }) => event.kind !== 'lock.waiting')
     return last?.event.kind === 'lock.granted' ? last.event.token : undefined
   }
 
-  /** Lets time pass until a claim is granted. @returns how long it took */
+  /**
+   * Runs the simulation until the request is granted.
+   * @returns the elapsed milliseconds
+   */
   granted(claim: number, limit = 30_000): number {
     const took = this.world.until(() => this.tokenOf(claim) !== undefined, limit, 1)
     if (took === undefined) throw new Error(`claim ${claim} was not granted within ${limit} ms`)

@@ -1,4 +1,6 @@
-/** Locks of whole nodes: the ring record says who keeps them, and who does not any more. */
+/**
+ * Tests locks on complete simulated nodes while the set of lock voters in the ring record changes.
+ */
 import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
@@ -12,7 +14,7 @@ import { nth, tales } from './story.js'
 
 let claims = 0
 
-/** @returns the claim of a caller who wants it */
+/** @returns the ID of the lock request */
 function ask(world: World, host: VirtualHost, name: string): number {
   const claim = ++claims
   world.tell(host, { kind: 'lock.acquire', claims: [{ claim, name, note: host.name }] })
@@ -27,13 +29,13 @@ function tokenOf(world: World, claim: number): number | undefined {
   return tales(world, 'lock.granted').find(({ event }) => event.claim === claim)?.event.token
 }
 
-/** Lets time pass until it has the lock. */
+/** Runs the simulation until the request is granted, and returns its fencing token. */
 function granted(world: World, claim: number, limit: number): number {
   world.until(() => tokenOf(world, claim) !== undefined, limit)
   return known(tokenOf(world, claim), `a grant within ${limit} ms`)
 }
 
-test('the voters change while locks are held, given back and asked for', () => {
+test('locks stay safe and available while the lock voters are reconfigured', () => {
   const { world, hosts } = founded(1, { seed: 3 })
   const first = nth(hosts, 0)
   const kept = ask(world, first, 'kept')
@@ -66,7 +68,7 @@ test('the voters change while locks are held, given back and asked for', () => {
   granted(world, waits, 5000)
 })
 
-test('after a recovery whoever held a lock has lost it, and tokens go on above', () => {
+test('after a manual recovery, locks are granted only once old leases expire, with higher fencing tokens', () => {
   const { world, hosts } = founded(5, { seed: 4 })
   const survivors = hosts.slice(0, 2)
   const held = ask(world, nth(hosts, 0), 'report')
@@ -81,7 +83,7 @@ test('after a recovery whoever held a lock has lost it, and tokens go on above',
     world.start(host, world.seedsOf(host))
   }
   const next = ask(world, nth(hosts, 1), 'report')
-  // The longest lease that anybody may believe in has to run out first.
+  // The longest possible earlier lease must expire first.
   world.run(55_000)
   expect(tokenOf(world, next)).toBeUndefined()
   expect(granted(world, next, 60_000)).toBeGreaterThan(before + 2 ** 39)
@@ -91,7 +93,7 @@ test.each([
   [2, 'founded'],
   [3, 'founded'],
   [3, 'grown'],
-])('in a ring of %i, %s, a voter with an old disk votes on locks again', (count, how) => {
+])('in a ring of %i (%s), a lock voter restored from a backup resumes voting', (count, how) => {
   const { world, hosts: founders } = founded(how === 'grown' ? 1 : count, { seed: 5 })
   const hosts = [...founders]
   while (hosts.length < count) hosts.push(joiner(world, `n${hosts.length + 1}`))
@@ -119,7 +121,7 @@ test.each([
   voter.disk = backup
   world.run(3000)
   world.start(voter, world.seedsOf(voter))
-  // Where it alone had the locks, they begin anew, once no lease of earlier ones can last.
+  // If this node was the only voter, lock state is reset after all earlier leases have expired.
   expect(passOn(count === 2 ? 90_000 : 15_000)).toBeGreaterThan(before)
   settle(world, hosts, isSeated, 10_000)
   const votes = (): number => hosts.filter(({ node }) => node?.lockStanding?.votes).length
@@ -134,7 +136,7 @@ test.each([
   ])
 })
 
-test('a node that replaces a voter at its address is not taken for an old copy of that one', () => {
+test("a replacement at a lock voter's address is not mistaken for that voter with a stale disk", () => {
   const { world, hosts } = founded(3, { seed: 5 })
   const [dead, by] = [nth(hosts, 0), nth(hosts, 1)]
   const passOn = (): void => {
@@ -158,7 +160,8 @@ test('a node that replaces a voter at its address is not taken for an old copy o
   expect(isSeated()).toBe(true)
   world.run(5000)
   expect(heir.node?.lockStanding).toEqual({ votes: true, muted: false })
-  // Agents of earlier releases go on asking the former one there, and remember how much it has written.
+  // Agents of older releases keep sending requests for the former voter to this address, with its
+  // last known write count.
   const { record, digest } = known(heir.node?.record, 'a record')
   const cluster = parseInt(clusterIdOf(record, digest).slice(0, 12), 16)
   const head = { sender: by.hostId, cluster, since: record.locks?.since ?? 0, writes: 1e6 }

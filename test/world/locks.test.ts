@@ -1,4 +1,4 @@
-/** Locks among whole nodes in the virtual network. */
+/** Tests locks on complete nodes in the simulated network. */
 import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { inflict } from '../../simulations/fault.js'
@@ -12,7 +12,7 @@ const { world, hosts } = founded(3, { seed: 11 })
 const [first, second, third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
 const lockers = new Lockers(world)
 
-test('a lock that is free is granted, and the next one waits for it', () => {
+test('a free lock is granted, and a second request waits for its release', () => {
   world.run(2000)
   const claim = lockers.ask(first, 'nightly')
   lockers.granted(claim)
@@ -25,7 +25,7 @@ test('a lock that is free is granted, and the next one waits for it', () => {
   lockers.giveBack(second, other)
 })
 
-test('a host that died holds its locks for its ttl', () => {
+test('a crashed host keeps its locks until its TTL expires', () => {
   const claim = lockers.ask(third, 'doc')
   lockers.granted(claim)
   world.run(7000)
@@ -46,7 +46,7 @@ test('a lock is granted by voters whose disks are slow', () => {
   for (const claim of claims) lockers.granted(claim)
 })
 
-test('whoever asks in a minority is told so, and has the lock once it heals', () => {
+test('a request in a minority partition reports the missing majority, and is granted after the partition heals', () => {
   part(world, [second])
   const claim = lockers.ask(second, 'alone')
   world.run(3000)
@@ -56,7 +56,7 @@ test('whoever asks in a minority is told so, and has the lock once it heals', ()
   lockers.granted(claim)
 })
 
-test('an agent that begins a new generation has time to stop before another one has its locks', () => {
+test('a holder that starts a new generation has time to stop before its lock is granted again', () => {
   const { world, hosts } = founded(3, { seed: 12 })
   const lockers = new Lockers(world)
   const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
@@ -69,7 +69,7 @@ test('an agent that begins a new generation has time to stop before another one 
   expect(lockers.granted(other)).toBeGreaterThan(90)
 })
 
-test('an agent that wakes after its session ran out says so at once, also where it refuses a command', () => {
+test('a holder whose session expired during a pause emits lock.lost at once, even on a rejected command', () => {
   const { world, hosts } = founded(3, { seed: 13 })
   const lockers = new Lockers(world)
   const holder = nth(hosts, 0)
@@ -84,7 +84,7 @@ test('an agent that wakes after its session ran out says so at once, also where 
 })
 
 test.each(['while it runs', 'before a restart'])(
-  'an agent whose clock was years ahead has locks again once it is right: %s',
+  'an agent whose clock was years ahead can acquire locks after it is corrected %s',
   (when) => {
     const { world, hosts } = founded(1, { seed: 14 })
     const lockers = new Lockers(world)

@@ -1,4 +1,7 @@
-/** Those who have come and gone leave rows, clocks and addresses behind: none of that may count against the living. */
+/**
+ * Tests that the state left behind by departed members (tombstones, clock samples, addresses) does
+ * not harm live members.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { keys, rememberedBytes } from '../../src/gossip/table/durable.js'
@@ -11,14 +14,14 @@ const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 const YEAR = 365 * 24 * HOUR
 
-/** Probes are rare, so that hours pass quickly. */
+/** Infrequent probes, so that hours can be simulated quickly. */
 const SLOW = { probePeriod: 20_000, edgePeriod: 60_000, reconnectPace: 0.1 }
 
 function timeOf(world: World, host: VirtualHost): number {
   return known(host.node, 'it runs').time(world.now)
 }
 
-describe('among a thousand that left', () => {
+describe('with a thousand tombstones in the member table', () => {
   function churned(count: number, seed: number, settings = {}): Formed {
     const { world, hosts } = formed(count, { seed, settings })
     const since = timeOf(world, nth(hosts, 0))
@@ -35,24 +38,24 @@ describe('among a thousand that left', () => {
     return { world, hosts }
   }
 
-  test('relays are found, so one broken link makes nobody suspect', () => {
+  test('indirect probes still find relays, so one broken link causes no suspicion', () => {
     const { world } = churned(5, 1)
     world.network.links.override({ from: ['n1'], to: ['n2'], link: { loss: 1 } })
     world.run(30_000)
     expect(tales(world, 'member.suspect').length).toBe(0)
   })
 
-  test('the observers of the living are named', () => {
+  test('the view still lists the observers of live members', () => {
     const { world, hosts } = churned(3, 2)
     const living = viewOf(world, nth(hosts, 0)).members.filter(({ gone }) => gone === null)
     expect(living.map(({ observers }) => observers.length)).toEqual([2, 2, 2])
   })
 
-  test('all find each other without a seed, after they were off for longer than the floor', () => {
+  test('nodes reconnect without seeds after an outage longer than tombstoneFloor', () => {
     const { world, hosts } = churned(3, 3, { tombstoneFloor: HOUR })
     for (const host of hosts) {
       world.crash(host)
-      // A directory is read in no particular order.
+      // Keys may be loaded in any order.
       host.disk = new Map([...host.disk].reverse())
     }
     world.run(2 * HOUR)
@@ -62,38 +65,44 @@ describe('among a thousand that left', () => {
 })
 
 describe('a wrong clock', () => {
-  test.each(['leaves', 'crashes'])('has no vote for each copy on its host that %s', (how) => {
-    const { world, hosts } = formed(3, { seed: 4 })
-    const first = nth(hosts, 0)
-    const right = timeOf(world, first) - world.now
-    for (let i = 0; i < 5; i++) {
-      const copy = world.add(`copy${i}`)
-      copy.clockOff = 5 * HOUR
-      world.start(copy, [first.address])
-      world.run(10_000)
-      if (how === 'leaves') world.tell(copy, { kind: 'leave' })
-      else world.crash(copy)
-      world.run(3000)
-    }
-    const off = hosts.map((host) => Math.abs(timeOf(world, host) - world.now - right))
-    expect(Math.max(...off)).toBeLessThan(1000)
-  })
+  test.each(['leaves', 'crashes'])(
+    'does not gain a vote for each successive instance on its host that %s',
+    (how) => {
+      const { world, hosts } = formed(3, { seed: 4 })
+      const first = nth(hosts, 0)
+      const right = timeOf(world, first) - world.now
+      for (let i = 0; i < 5; i++) {
+        const copy = world.add(`copy${i}`)
+        copy.clockOff = 5 * HOUR
+        world.start(copy, [first.address])
+        world.run(10_000)
+        if (how === 'leaves') world.tell(copy, { kind: 'leave' })
+        else world.crash(copy)
+        world.run(3000)
+      }
+      const off = hosts.map((host) => Math.abs(timeOf(world, host) - world.now - right))
+      expect(Math.max(...off)).toBeLessThan(1000)
+    },
+  )
 
-  test.each([5 * HOUR, 2 * YEAR])('of %d ms is not named for ever once its node is gone', (off) => {
-    const world = new World({ seed: 5, settings: SLOW })
-    const [stays, goes] = [world.add('stays'), world.add('goes')]
-    world.start(stays)
-    goes.clockOff = off
-    world.start(goes, [stays.address])
-    world.run(20 * MINUTE)
-    expect(viewOf(world, stays).clocks).toMatchObject([{ name: 'goes' }])
-    world.crash(goes)
-    world.run(20 * MINUTE)
-    expect(viewOf(world, stays).clocks).toEqual([])
-  })
+  test.each([5 * HOUR, 2 * YEAR])(
+    'off by %d ms is no longer reported some time after its node crashed',
+    (off) => {
+      const world = new World({ seed: 5, settings: SLOW })
+      const [stays, goes] = [world.add('stays'), world.add('goes')]
+      world.start(stays)
+      goes.clockOff = off
+      world.start(goes, [stays.address])
+      world.run(20 * MINUTE)
+      expect(viewOf(world, stays).clocks).toMatchObject([{ name: 'goes' }])
+      world.crash(goes)
+      world.run(20 * MINUTE)
+      expect(viewOf(world, stays).clocks).toEqual([])
+    },
+  )
 })
 
-test('one that never comes back after all were restarted is shown as down, so that it can be forgotten', () => {
+test('a member that does not return after a full restart is eventually shown as down', () => {
   const world = new World({ seed: 6, settings: SLOW })
   const hosts = world.boot(3)
   world.run(MINUTE)

@@ -1,10 +1,16 @@
-/** Newcomers that do not come in: each is told why, and what it had asked for does not outlive it. */
+/**
+ * Tests joins that cannot proceed: the joining node reports why, and its request ends when the node
+ * is removed.
+ */
 import { expect, test } from '@jest/globals'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { founded, joiner, keyspace, recordOf, ringOf } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** A ring in which a newcomer has asked to join, and waits for n3, which is down and has the only copy of some rows. */
+/**
+ * Creates a ring in which a join is blocked because n3 is down and holds the only replica of some
+ * ranges.
+ */
 function waiting() {
   const { world, hosts } = founded(3, { seed: 1 })
   keyspace(world, hosts, 1)
@@ -17,7 +23,7 @@ function waiting() {
   return { world, n1, n3, newcomer }
 }
 
-test('a newcomer on an earlier copy of its disk is told to begin anew, and then joins', () => {
+test('a joining node with a rolled-back disk is advised to start over, and joins with an empty disk', () => {
   const { world, n1, n3, newcomer } = waiting()
   world.crash(newcomer)
   newcomer.disk.delete(ringKeys.record)
@@ -35,7 +41,7 @@ test('a newcomer on an earlier copy of its disk is told to begin anew, and then 
 })
 
 test.each(['left', 'removed'] as const)(
-  'the request of a dead newcomer ends once that is forgotten, as %s',
+  "a dead node's join request ends once the node is marked %s",
   (as) => {
     const { world, n1, newcomer } = waiting()
     world.crash(newcomer)

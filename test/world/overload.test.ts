@@ -1,9 +1,11 @@
-/** More agents than their machine can serve at once: they come to rest by themselves. */
+/** Tests that a cluster stabilizes by itself when its agents overload a shared CPU. */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { calledDown, tales, whole } from './story.js'
 
-/** Starts hosts nearly at once, on one core of which each of their steps takes `step` ms. */
+/**
+ * Starts hosts almost simultaneously on one core, on which each processing step takes `step` ms.
+ */
 function crowd(world: World, count: number, step: number): void {
   const hosts = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
   world.crowd(hosts, 1, step)
@@ -12,14 +14,14 @@ function crowd(world: World, count: number, step: number): void {
   )
 }
 
-/** The share of the core that is busy in the next ten seconds. */
+/** Returns the core's utilization over the next ten seconds. */
 function busy(world: World, step: number): number {
   const before = world.steps
   world.run(10_000)
   return ((world.steps - before) * step) / 10_000
 }
 
-test('thirty that start at once on one core are whole and at rest soon, and call nobody down (seed 1)', () => {
+test('thirty nodes started on one core converge and go idle without marking any node down (seed 1)', () => {
   const world = new World({ seed: 1 })
   const step = 2
   crowd(world, 30, step)
@@ -30,7 +32,7 @@ test('thirty that start at once on one core are whole and at rest soon, and call
   expect([calledDown(world), tales(world, 'member.suspect', since)]).toEqual([[], []])
 })
 
-test('twenty whose answers are seconds late at first accuse nobody for ever (seed 1)', () => {
+test('twenty nodes whose acks are initially seconds late converge and stop suspecting each other (seed 1)', () => {
   const world = new World({ seed: 1 })
   const step = 5
   crowd(world, 20, step)

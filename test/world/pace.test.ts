@@ -1,4 +1,7 @@
-/** Narrow links, slow hosts and wrong clocks: what takes its time takes just so much. */
+/**
+ * Tests the simulator's timing models: limited link bandwidth, slow hosts, and clocks that jump or
+ * drift.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { inflict } from '../../simulations/fault.js'
 import { CALM, Links } from '../../simulations/links.js'
@@ -14,7 +17,10 @@ interface Beat {
 
 const PERIOD: Millis = 100
 
-/** Beats each tenth of a second of its own clock, and says of each message when it was read. */
+/**
+ * A state machine that emits an event every 100 ms of its own clock, and one for each message
+ * received.
+ */
 class Drum implements Machine<never, Beat> {
   wakeAt: Millis
 
@@ -55,32 +61,32 @@ function add(kernel: Kernel<Drum, never, Beat>) {
   return host
 }
 
-describe('a narrow link', () => {
+describe('a bandwidth-limited link', () => {
   const stations = [0, 1, 2].map((index) => ({ index, name: `n${index}`, dc: 'dc1' }))
   const [one, two, three] = [nth(stations, 0), nth(stations, 1), nth(stations, 2)]
   const link = { ...CALM, capacity: 10_000 }
 
-  test('lets one after the other through, at its capacity', () => {
+  test('sends packets sequentially at its capacity', () => {
     const links = new Links(Random.from(1), link)
     const left = [500, 500, 1000].map((size) => links.leaves(link, one, two, size, 0))
     expect(left).toEqual([50_000, 100_000, 200_000])
     expect(links.leaves(link, one, two, 100, 1_000_000)).toBe(1_010_000)
   })
 
-  test('is a sender’s own: others do not wait for it', () => {
+  test('has a separate queue per sender', () => {
     const links = new Links(Random.from(1), link)
     links.leaves(link, one, three, 1000, 0)
     expect(links.leaves(link, two, three, 1000, 0)).toBe(100_000)
   })
 
-  test('drops what would wait longer than its buffer holds', () => {
+  test('drops packets that overflow its buffer', () => {
     const links = new Links(Random.from(1), link)
     const left = Array.from({ length: 8 }, () => links.leaves(link, one, two, 1000, 0))
     expect(left.filter((at) => at === NEVER)).toHaveLength(2)
     expect(Math.max(...left.filter((at) => at !== NEVER))).toBe(600_000)
   })
 
-  test('still carries a cluster at rest (seed 21)', () => {
+  test('of 10 kB/s is enough for an idle cluster (seed 21)', () => {
     const { world } = formed(10, { seed: 21, link: { capacity: 10_000 } })
     world.run(20_000)
     expect(calledDown(world)).toEqual([])
@@ -89,7 +95,7 @@ describe('a narrow link', () => {
 })
 
 describe('a slow host', () => {
-  test('reads one message after the other, each at its price', () => {
+  test('processes messages sequentially, each with the configured delay', () => {
     const { kernel, host } = drum()
     kernel.slow(host, 20)
     for (let i = 0; i < 4; i++) kernel.inject(host.address, host.address, new Uint8Array(1))
@@ -97,7 +103,7 @@ describe('a slow host', () => {
     expect(kernel.told.map(({ at }) => at)).toEqual([0, 20, 40, 60])
   })
 
-  test('is quick again when its time is over, and nobody calls it down (seed 22)', () => {
+  test("recovers after the fault's span and is not marked down (seed 22)", () => {
     const { world, hosts } = formed(6, { seed: 22 })
     inflict(world, { kind: 'slow', nodes: ['n2'], perInput: 30, span: 5000 })
     expect(nth(hosts, 1).perInput).toBe(30_000)
@@ -108,7 +114,7 @@ describe('a slow host', () => {
 })
 
 describe('a clock', () => {
-  test('that jumps on makes everything due that it jumped over, once', () => {
+  test('that jumps forward fires the skipped timer once', () => {
     const { kernel, host } = drum()
     kernel.run(50)
     kernel.jump(host, 60)
@@ -118,7 +124,7 @@ describe('a clock', () => {
     expect(kernel.told.map(({ at }) => at)).toEqual([50, 140])
   })
 
-  test('that jumps is noticed by a node as a stall of its own (seed 23)', () => {
+  test('that jumps is detected by the node as a process pause (seed 23)', () => {
     const { world } = formed(6, { seed: 23 })
     inflict(world, { kind: 'clock', nodes: ['n3'], jump: 30_000 })
     world.run(10_000)
@@ -130,7 +136,7 @@ describe('a clock', () => {
     [2, 20],
     [1.1, 11],
     [0.5, 5],
-  ])('that runs at %f of the rate beats so often: %i times a second', (rate, beats) => {
+  ])('with rate %f fires a 100 ms timer %i times per second', (rate, beats) => {
     const { kernel, host } = drum()
     kernel.drift(host, rate)
     kernel.run(1000)
@@ -138,7 +144,7 @@ describe('a clock', () => {
     expect(kernel.told.at(-1)?.event.now).toBeCloseTo(beats * PERIOD, 2)
   })
 
-  test('that ran too fast for a while runs at the world’s pace again, ahead (seed 24)', () => {
+  test('that drifted keeps its offset after returning to the normal rate (seed 24)', () => {
     const { world, hosts } = formed(6, { seed: 24 })
     const { clock } = nth(hosts, 1)
     const ahead = (): number => clock.at(world.now * 1000) - world.now

@@ -1,4 +1,4 @@
-/** The value of every parameter that depends on N, for the small clusters that most people run. */
+/** Pins the protocol parameters that depend on cluster size, for clusters of 2 to 12 nodes. */
 import { describe, expect, test } from '@jest/globals'
 import { Writer } from '../../src/base/bytes.js'
 import { decode } from '../../src/gossip/wire/codec.js'
@@ -10,7 +10,10 @@ import { formed, viewOf } from './story.js'
 
 const settings = settingsFor('lan')
 
-/** Milliseconds a suspicion lasts: with all confirmations that count, with one, with none. */
+/**
+ * Suspicion timeouts in milliseconds: `shortest` with all confirmations, `confirmed` with one,
+ * `longest` with none.
+ */
 const table = [
   { n: 2, shortest: 1400, confirmed: 1400, longest: 1400, confirmations: 0, sends: 4, orders: 3 },
   { n: 3, shortest: 1400, confirmed: 1400, longest: 4200, confirmations: 1, sends: 4, orders: 3 },
@@ -25,18 +28,21 @@ const table = [
   { n: 12, shortest: 1511, confirmed: 4299, longest: 9065, confirmations: 2, sends: 8, orders: 3 },
 ]
 
-test.each(table)('among $n', ({ n, ...expected }) => {
-  expect({
-    shortest: Math.round(suspicionTime(settings, n, 4)),
-    confirmed: Math.round(suspicionTime(settings, n, 2)),
-    longest: Math.round(suspicionTime(settings, n, 1)),
-    confirmations: confirmationsWanted(settings, n),
-    sends: sendsOf(n),
-    orders: ordersFor(settings, n),
-  }).toEqual(expected)
-})
+test.each(table)(
+  'timeouts, confirmations and retransmits have the expected values for $n nodes',
+  ({ n, ...expected }) => {
+    expect({
+      shortest: Math.round(suspicionTime(settings, n, 4)),
+      confirmed: Math.round(suspicionTime(settings, n, 2)),
+      longest: Math.round(suspicionTime(settings, n, 1)),
+      confirmations: confirmationsWanted(settings, n),
+      sends: sendsOf(n),
+      orders: ordersFor(settings, n),
+    }).toEqual(expected)
+  },
+)
 
-/** How often one rumor is sent by one node. */
+/** Returns how often a node sends one rumor. */
 function sendsOf(present: number): number {
   const rumors = new Rumors(settings.retransmits)
   rumors.spread(1, NEWS.state)
@@ -48,10 +54,10 @@ function sendsOf(present: number): number {
   return sends
 }
 
-/** Long enough that chance evens out: some 500 pings a host. */
+/** Long enough for stable averages: about 500 pings per host. */
 const SPAN = 300_000
 
-describe.each([2, 3, 4, 5, 8, 12])('at rest among %i (seed is N)', (n) => {
+describe.each([2, 3, 4, 5, 8, 12])('an idle cluster of %i (seed is N)', (n) => {
   const { world, hosts } = formed(n, { seed: n })
   let pings = 0
   let others = 0
@@ -66,14 +72,14 @@ describe.each([2, 3, 4, 5, 8, 12])('at rest among %i (seed is N)', (n) => {
     (host) => viewOf(world, host).members.filter(({ phi }) => phi !== null).length,
   )
 
-  test('each observes somebody, everybody where there are at most four, else at most three', () => {
+  test('each node monitors one to three peers, and all of them in a cluster of up to four', () => {
     expect(Math.min(...edges)).toBeGreaterThanOrEqual(n <= 4 ? n - 1 : 1)
     expect(Math.max(...edges)).toBeLessThanOrEqual(Math.min(3, n - 1))
   })
 
-  test('each sends one probe a second and one for each edge every 3 s, and nothing else', () => {
+  test('each node sends only acks, one probe per second, and one ping per monitored peer every 3 s', () => {
     const mean = edges.reduce((sum, count) => sum + count, 0) / n
-    // A subject whose turn in the round it is too is pinged once.
+    // A monitored peer that is also the round's probe target is pinged only once.
     const expected = 1 + mean / 3 - mean / 3 / (n - 1)
     expect((pings / n) * (1000 / SPAN)).toBeGreaterThan(0.95 * expected)
     expect((pings / n) * (1000 / SPAN)).toBeLessThan(1.05 * expected)

@@ -1,11 +1,14 @@
-/** The network falls apart and is mended: each side carries on, and nobody stays a ghost. */
+/**
+ * Tests network partitions: each side keeps working, and views converge after healing without
+ * resurrecting members.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import { calledDown, formed, nth, seenBy, tales, viewOf, whole } from './story.js'
 
-/** Cuts the network between these and all others. */
+/** Partitions the given hosts from all others. */
 function split(world: World, side: readonly VirtualHost[]): void {
   world.network.passes = (from, to) => side.includes(from) === side.includes(to)
 }
@@ -32,22 +35,22 @@ describe.each([
   const took = world.until(() => whole(world), 5000, 100)
   world.run(10_000)
 
-  test('each side sees itself whole and the others down', () => {
+  test('each side sees its own members up and the others down', () => {
     expect(eachWhole).toBe(true)
   })
 
-  test('all see all within five seconds after it is mended, with equal digests', () => {
+  test('views converge within five seconds after the partition heals', () => {
     expect(took).toBeDefined()
     expect(whole(world)).toBe(true)
   })
 
-  test('nobody is called down after that, and nobody had to begin a new generation', () => {
+  test('no node is marked down afterwards or needs a new generation', () => {
     expect(calledDown(world, healed + 5000)).toEqual([])
     expect(tales(world, 'self.reborn')).toEqual([])
   })
 })
 
-describe.each(seeds(6, 7))('who left or died on one side of a partition (seed %i)', (seed) => {
+describe.each(seeds(6, 7))('a member that left or crashed during a partition (seed %i)', (seed) => {
   const { world, hosts } = formed(9, { seed })
   const side = hosts.slice(0, 4)
   const [leaver, victim] = [nth(hosts, 0), nth(hosts, 1)]
@@ -61,20 +64,20 @@ describe.each(seeds(6, 7))('who left or died on one side of a partition (seed %i
   const took = world.until(() => whole(world), 5000, 100)
   world.run(20_000)
 
-  test('is not brought back by those who did not see it', () => {
+  test('is not resurrected by the other side', () => {
     expect(took).toBeDefined()
     const ups = tales(world, 'member.up', healed).map(({ event }) => event.member.name)
     expect(ups.filter((name) => [leaver.name, victim.name].includes(name))).toEqual([])
   })
 
-  test('is left or down for everybody', () => {
+  test('ends up left or down on every node', () => {
     expect(new Set(seenBy(world, world.live, leaver))).toEqual(new Set(['left']))
     expect(new Set(seenBy(world, world.live, victim))).toEqual(new Set(['down']))
     expect(viewOf(world, nth(world.live, 0)).members).toHaveLength(9)
   })
 })
 
-test('three parts that were apart become one (seed 8)', () => {
+test('a three-way partition heals (seed 8)', () => {
   const { world, hosts } = formed(12, { seed: 8 })
   const part = (host: VirtualHost): number => hosts.indexOf(host) % 3
   world.network.passes = (from, to) => part(from) === part(to)
@@ -83,7 +86,7 @@ test('three parts that were apart become one (seed 8)', () => {
   expect(world.until(() => whole(world), 5000, 100)).toBeDefined()
 })
 
-test('a partition that is cut and mended every ten seconds leaves no trace (seed 9)', () => {
+test('views converge each time a partition recurs and heals at ten-second intervals (seed 9)', () => {
   const { world, hosts } = formed(8, { seed: 9 })
   for (let cycle = 0; cycle < 4; cycle++) {
     split(world, hosts.slice(0, 4))

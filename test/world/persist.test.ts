@@ -1,4 +1,7 @@
-/** What must be on the disk before a word is said, and what a disk or a clock that fails does. */
+/**
+ * Tests what a node must persist before it sends anything, and how it handles disk and clock
+ * failures.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { keys } from '../../src/gossip/table/durable.js'
 import { World } from '../../simulations/world.js'
@@ -18,7 +21,7 @@ test('nothing is sent before the generation is stored (seeds 1 to 5)', () => {
   }
 })
 
-test('a disk that never answers keeps the node mute, and others do not see it (seed 6)', () => {
+test('a node whose disk hangs at startup sends nothing (seed 6)', () => {
   const { world, hosts } = formed(3, { seed: 6 })
   const stuck = world.add('stuck')
   stuck.storing = 'hangs'
@@ -29,7 +32,7 @@ test('a disk that never answers keeps the node mute, and others do not see it (s
   expect(whole(world, hosts)).toBe(true)
 })
 
-test('a disk that refuses the generation keeps the node mute, and it says so (seed 7)', () => {
+test('a node that cannot persist its generation sends nothing and emits store.failed (seed 7)', () => {
   const { world, hosts } = formed(3, { seed: 7 })
   const full = world.add('full')
   full.storing = 'fails'
@@ -43,7 +46,7 @@ test('a disk that refuses the generation keeps the node mute, and it says so (se
   expect(whole(world, hosts)).toBe(true)
 })
 
-test('a disk that fails later is told of, and does not stop the node (seed 8)', () => {
+test('a disk failure after startup is reported and does not stop the node (seed 8)', () => {
   const { world, hosts } = formed(3, { seed: 8 })
   const host = nth(hosts, 0)
   host.storing = 'fails'
@@ -53,7 +56,7 @@ test('a disk that fails later is told of, and does not stop the node (seed 8)', 
   expect(whole(world)).toBe(true)
 })
 
-test('what a disk refused for a while is on it afterwards (seed 14)', () => {
+test('failed member writes are retried after the disk recovers (seed 14)', () => {
   const { world, hosts } = formed(3, { seed: 14 })
   const [host, late] = [nth(hosts, 0), world.add('late')]
   host.storing = 'fails'
@@ -78,13 +81,13 @@ describe.each([
   world.start(host)
   const took = world.until(() => whole(world), 3000)
 
-  test('still gives a higher generation, and the node is taken back', () => {
+  test('still yields a higher generation, and the node rejoins', () => {
     expect(took).toBeDefined()
     expect(memberOf(world, nth(hosts, 0), host.hostId)?.generation).toBe(before + 1)
   })
 })
 
-test('a clock ahead by a month is no hindrance, one by ten years is (seed 12)', () => {
+test('a node whose clock is a month ahead can join, but one ten years ahead is rejected (seed 12)', () => {
   const { world, hosts } = formed(3, { seed: 12 })
   const month = world.add('month')
   month.clockOff = 30 * 86_400_000
@@ -98,7 +101,7 @@ test('a clock ahead by a month is no hindrance, one by ten years is (seed 12)', 
   expect(viewOf(world, nth(hosts, 0)).counters['junk.generation']).toBeGreaterThan(0)
 })
 
-test('a write that a crash overtakes is lost, and costs nothing but itself (seed 13)', () => {
+test('repeated crashes during the startup writes cause no identity conflict (seed 13)', () => {
   const { world, hosts } = formed(4, { seed: 13 })
   const host = nth(hosts, 3)
   for (let round = 0; round < 10; round++) {

@@ -1,4 +1,4 @@
-/** What the cluster does without being asked, as its own configuration says. */
+/** Tests the automatic policies in the cluster configuration: autoReplace and autoRebalance. */
 import { describe, expect, test } from '@jest/globals'
 import { network } from '../../src/ring/replication.js'
 import { World } from '../../simulations/world.js'
@@ -15,7 +15,10 @@ import {
   recordedReasons,
 } from './ring-story.js'
 
-/** Nodes with a keyspace, and settings in their record; of eight two to a rack, or all in one. */
+/**
+ * Bootstraps a ring with a keyspace and the given settings. The default is eight nodes in four
+ * racks.
+ */
 function configured(
   seed: number,
   settings: Readonly<Record<string, string>>,
@@ -43,10 +46,10 @@ function prepares(world: World) {
   )
 }
 
-describe('with autoReplace, nodes that are down for longer than its time-out', () => {
-  test('are removed, together if they fell together, once', () => {
+describe('with autoReplace, nodes that are down', () => {
+  test('are removed after the timeout, in one change if they failed together', () => {
     const { world, hosts, live } = configured(1, replacing)
-    // Of one rack: no range has more than one of them.
+    // Both are in one rack, so no range loses more than one replica.
     const dead = [nth(hosts, 0), nth(hosts, 4)]
     for (const host of dead) world.crash(host)
     world.run(290_000)
@@ -60,7 +63,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     )
   })
 
-  test('are kept where a range would have no majority left', () => {
+  test('are kept if a range would lose a majority of its replicas', () => {
     const { world, hosts, live } = configured(2, replacing)
     const before = epochOf(nth(hosts, 0))
     for (const host of hosts.slice(0, 3)) world.crash(host)
@@ -68,7 +71,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     expect(live().map(epochOf)).toEqual(live().map(() => before))
   })
 
-  test('are kept where their datacenter would have no majority, and no record is made', () => {
+  test('are kept, without a new record, if their datacenter would lose its majority', () => {
     const world = new World({ seed: 1, expect: 3, tokens: 1 })
     const hosts = ['dc1', 'dc1', 'dc2'].map((dc, i) => world.add(`n${i + 1}`, { dc }))
     const n1 = nth(hosts, 0)
@@ -84,7 +87,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     expect(epochOf(n1)).toBe(before)
   })
 
-  test('are kept when they come back in time, or go and come', () => {
+  test('are kept if they return before the timeout, even repeatedly', () => {
     const { world, hosts } = configured(3, replacing, { nodes: 4 })
     const flapping = nth(hosts, 3)
     const before = epochOf(flapping)
@@ -97,7 +100,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     expect(hosts.map(epochOf)).toEqual(hosts.map(() => before))
   })
 
-  test('are kept once their removal was cancelled, until they were started again', () => {
+  test('are kept after their removal is cancelled, until they restart and fail again', () => {
     const { world, hosts, live } = configured(8, replacing, { nodes: 4 })
     const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
     world.crash(n4)
@@ -116,7 +119,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
     settle(world, live(), ({ members }) => members.length === 3, 400_000)
   })
 
-  test('are kept by a minority that cannot see the others', () => {
+  test('are not removed by a partition that lacks a majority', () => {
     const { world, hosts } = configured(4, replacing, { nodes: 4 })
     const before = epochOf(nth(hosts, 0))
     part(world, hosts.slice(0, 2))
@@ -125,7 +128,7 @@ describe('with autoReplace, nodes that are down for longer than its time-out', (
   })
 })
 
-test('without autoReplace the dead stay for as long as nobody removes them', () => {
+test('without autoReplace, dead nodes stay in the ring', () => {
   const never = { autoReplaceAfter: '300', autoRebalance: 'false' }
   const { world, hosts } = configured(5, never, { nodes: 4 })
   const before = epochOf(nth(hosts, 0))
@@ -134,7 +137,7 @@ test('without autoReplace the dead stay for as long as nobody removes them', () 
   expect(epochOf(nth(hosts, 0))).toBe(before)
 })
 
-describe('after leaves the ring is levelled by itself', () => {
+describe('automatic rebalancing after nodes leave', () => {
   function uneven(seed: number, settings: Readonly<Record<string, string>>) {
     const made = configured(seed, settings, { racks: 1 })
     const { world, hosts } = made
@@ -147,7 +150,7 @@ describe('after leaves the ring is levelled by itself', () => {
   }
   const eager = { rebalancePause: '30', rebalanceAbove: '1.02', rebalanceGain: '0.01' }
 
-  test('once it has stood still, in one pass', () => {
+  test('runs once, after the ring has been unchanged for rebalancePause', () => {
     const { world, stay } = uneven(6, eager)
     const before = recordOf(nth(stay, 0)).epoch
     world.run(25_000)
@@ -159,7 +162,7 @@ describe('after leaves the ring is levelled by itself', () => {
     expect(epochOf(nth(stay, 0))).toBe(after)
   })
 
-  test('but not while a node is down, nor when it is off', () => {
+  test('does not run while it is disabled or a node is down', () => {
     const { world, stay } = uneven(7, { ...eager, autoRebalance: 'false' })
     const [first, last] = [nth(stay, 0), nth(stay, 3)]
     const staysSo = (): void => {
@@ -172,7 +175,7 @@ describe('after leaves the ring is levelled by itself', () => {
     intend(world, first, { kind: 'configure', name: 'autoRebalance', value: 'true' })
     settle(world, world.live, ({ config }) => config.every(({ name }) => name !== 'autoRebalance'))
     staysSo()
-    // It was only that: the ring is levelled once all are there.
+    // Confirm that only the down node blocked the rebalance.
     const before = epochOf(first)
     world.start(last, world.seedsOf(last))
     settle(world, stay, ({ epoch }) => epoch > before, 60_000)

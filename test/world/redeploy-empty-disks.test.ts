@@ -31,7 +31,7 @@ function redeploy(seed: number, isBack: Gate): { resets: number | undefined; mem
     world.run(3000)
     const node = world.start(host, world.seedsOf(host))
     const isDone = (): boolean => isBack(node, world.now)
-    // The first moments are polled closely, because the node then knows least.
+    // Poll frequently at first, when the node knows least and a premature claim is most likely.
     known(world.until(isDone, 50, POLL_INTERVAL_MS) ?? world.until(isDone, 60_000, 5), 'its return')
   }
   settle(world, hosts, ({ locks }) => locks?.before.length === 0, 60_000)

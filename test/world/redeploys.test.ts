@@ -1,6 +1,7 @@
 /**
- * Copies of a service come and go in any order that a seed draws, some with a disk and some that keep nothing, while all of them
- * want one lock. At no time do two have it, its tokens grow also from one ring to the next, and in the end all are in one ring.
+ * Randomized test in which instances of a service, some ephemeral and some with disks, are
+ * redeployed, killed and paused while competing for one lock. It checks mutual exclusion, that
+ * fencing tokens increase even across rings, and that all instances end up in one ring.
  */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
@@ -10,7 +11,10 @@ import { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
 
 const STEPS = 12
-/** After it, whoever was given up has been removed, and a new ring has waited for the leases of the one before. */
+/**
+ * Long enough for dead members to be removed, and for a new ring to wait out the previous ring's
+ * leases.
+ */
 const CALM = 60_000
 const HELD = 300
 
@@ -42,7 +46,7 @@ class Redeploys {
     const { world, random } = this
     const count = random.pick([3, 3, 4, 5])
     this.copies = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
-    // Fewer than half of the members, and so never needed for a majority.
+    // Instances with disks are a minority, so a quorum never depends on them.
     this.durable = new Set(random.int(3) === 0 ? this.copies.slice(0, 1) : [])
     world.onTold = ({ by, event }) => {
       const host = world.host(by)
@@ -71,7 +75,7 @@ class Redeploys {
     for (const holder of this.holders) if (holder.claim === claim) this.holders.delete(holder)
   }
 
-  /** One that stands still does nothing with its lock. */
+  /** Paused holders are ignored, because they cannot act on the lock. */
   private look(): void {
     for (const holder of this.holders)
       if (holder.host.node !== holder.node) this.holders.delete(holder)
@@ -97,7 +101,7 @@ class Redeploys {
     this.want(host)
   }
 
-  /** As an agent ends that is told to. */
+  /** Shuts an instance down gracefully, as the agent does, and restarts it later. */
   private redeploy(host: VirtualHost, away: number): void {
     const { world } = this
     const { node } = host
@@ -121,7 +125,7 @@ class Redeploys {
     this.world.after(away, () => this.start(host))
   }
 
-  /** All copies that run are in one ring, and nobody else is. */
+  /** Returns whether all instances share one ring that has no other members. */
   private isWhole(): boolean {
     const { copies } = this
     const { digest, record } = copies[0]?.node?.record ?? {}
@@ -140,7 +144,7 @@ class Redeploys {
     const away = random.pick([0, 500, 3000, 15_000])
     const one = random.pick(copies)
     const isWhole = this.isWhole()
-    // Without a majority those with a disk keep a ring that nobody can change.
+    // Wait for convergence: instances with disks would keep a ring that has lost its quorum.
     if (this.durable.size > 0 && !isWhole) return
     switch (this.durable.size > 0 ? 2 + random.int(6) : random.int(8)) {
       case 0:
@@ -153,7 +157,8 @@ class Redeploys {
       case 3:
         return this.kill(one, away)
       case 4:
-        // More that stand still could be taken for dead, and go on in a ring of their own.
+        // Pause one instance at a time. Several could be removed as dead and then continue as a
+        // separate ring.
         if (isWhole) {
           world.stall(one, 60_000)
           world.run(62_000)
@@ -180,8 +185,11 @@ class Redeploys {
   }
 }
 
-test.each(Array.from({ length: sample(12, 1) }, (_, index) => index + 1))('seed %i', (seed) => {
-  const redeploys = new Redeploys(seed)
-  redeploys.run()
-  expect(redeploys.problems).toEqual([])
-})
+test.each(Array.from({ length: sample(12, 1) }, (_, index) => index + 1))(
+  'random redeploys preserve mutual exclusion and end in one ring (seed %i)',
+  (seed) => {
+    const redeploys = new Redeploys(seed)
+    redeploys.run()
+    expect(redeploys.problems).toEqual([])
+  },
+)

@@ -1,4 +1,4 @@
-/** What a disk refuses for a while holds up the ring for that while, and no longer. */
+/** Tests that temporary disk write failures block ring changes only until the disks recover. */
 import { expect, test } from '@jest/globals'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { World } from '../../simulations/world.js'
@@ -19,22 +19,25 @@ import { nth, tales } from './story.js'
 
 const drop = { kind: 'drop', name: 'shop' } as const
 
-test.each([1, 3])('a ring of %i whose disks refuse votes goes on once they take them', (count) => {
-  const { world, hosts } = founded(count, { seed: 31 })
-  keyspace(world, hosts)
-  const epoch = epochOf(nth(hosts, 0))
-  for (const host of hosts) host.storing = 'fails'
-  intend(world, nth(hosts, 0), drop)
-  world.run(20_000)
-  expect(hosts.map(epochOf)).toEqual(hosts.map(() => epoch))
-  expect(ringOf(nth(hosts, 0)).votes).toBe(false)
-  for (const host of hosts) host.storing = 'works'
-  settle(world, hosts, ({ keyspaces }) => keyspaces.length === 0)
-  world.run(1000)
-  expect(hosts.map((host) => ringOf(host).votes)).toEqual(hosts.map(() => true))
-})
+test.each([1, 3])(
+  'a ring of %i that cannot persist votes resumes once its disks recover',
+  (count) => {
+    const { world, hosts } = founded(count, { seed: 31 })
+    keyspace(world, hosts)
+    const epoch = epochOf(nth(hosts, 0))
+    for (const host of hosts) host.storing = 'fails'
+    intend(world, nth(hosts, 0), drop)
+    world.run(20_000)
+    expect(hosts.map(epochOf)).toEqual(hosts.map(() => epoch))
+    expect(ringOf(nth(hosts, 0)).votes).toBe(false)
+    for (const host of hosts) host.storing = 'works'
+    settle(world, hosts, ({ keyspaces }) => keyspaces.length === 0)
+    world.run(1000)
+    expect(hosts.map((host) => ringOf(host).votes)).toEqual(hosts.map(() => true))
+  },
+)
 
-test('a voter whose disk refuses its vote says so to the others, and when that is over', () => {
+test('a voter that cannot persist its vote advertises that it is not voting, until its disk recovers', () => {
   const { world, hosts } = founded(3, { seed: 32 })
   const [first, , third] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   const told = (): boolean | undefined =>
@@ -50,7 +53,7 @@ test('a voter whose disk refuses its vote says so to the others, and when that i
   expect(told()).toBe(true)
 })
 
-test('an old copy of a disk stays without a vote, though the disk refused to note that', () => {
+test('a voter with a stale disk stays non-voting even if persisting that status fails at first', () => {
   const { world, hosts } = founded(3, { seed: 33 })
   const host = nth(hosts, 2)
   const old = new Map(host.disk)
@@ -72,7 +75,7 @@ test('an old copy of a disk stays without a vote, though the disk refused to not
   expect(ringOf(host).votes).toBe(false)
 })
 
-test('founders whose disks refuse their pledges found the ring once they take them', () => {
+test('bootstrap completes once the disks accept the bootstrap votes', () => {
   const world = new World({ seed: 34, expect: 3 })
   const hosts = world.boot(3)
   world.until(() => hosts.every((host) => host.node?.running === true), 3000)
@@ -83,7 +86,7 @@ test('founders whose disks refuse their pledges found the ring once they take th
   settle(world, hosts, ({ epoch }) => epoch === 1)
 })
 
-test('a copy whose acknowledgement was refused is acknowledged once it is stored', () => {
+test('finished streaming is acknowledged only after the acknowledgement has been persisted', () => {
   const { world, hosts } = founded(3, { seed: 35, keepsData: true })
   keyspace(world, hosts)
   const fourth = joiner(world, 'n4')

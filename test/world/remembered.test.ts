@@ -1,9 +1,12 @@
-/** A member that is only remembered: it never came back after all had started again. */
+/**
+ * Tests removal of a ring member that gossip does not know, because it never returned after a full
+ * restart.
+ */
 import { expect, test } from '@jest/globals'
 import { nth, viewOf } from './story.js'
 import { founded, intend, membersIn, recordOf, settle } from './ring-story.js'
 
-test('can be removed by its host id, and holds up nothing any more', () => {
+test('a member that never returned after a full restart can be removed by host ID', () => {
   const { world, hosts } = founded(4, { seed: 1 })
   world.run(3000)
   const lost = nth(hosts, 3)

@@ -1,6 +1,6 @@
 /**
- * The life of a request for a ring change, from outside: the states that it passes, and what the operator of the agent
- * that was asked is told when it ends without a decision.
+ * Black-box tests of the lifecycle of a ring change request: the states it passes through, and the
+ * event that the requesting agent emits if it ends without a decision.
  */
 import { expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
@@ -13,7 +13,11 @@ import type { World } from '../../simulations/world.js'
 import { founded, intend, keyspace, recordOf, ringOf, type Founded } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** Where a request stands, by the disk of its agent, by the other agents, and by the record. */
+/**
+ * Derives a request's state from the latest ring record, the other agents and the requester's disk.
+ * `asked` means only in memory, `stored` persisted, `told` known to other agents, and `over`
+ * withdrawn.
+ */
 function standing(world: World, by: VirtualHost, id: string, last = ''): string {
   const isIt = (other: { readonly id: string }): boolean => other.id === id
   const newest = world.live
@@ -21,7 +25,8 @@ function standing(world: World, by: VirtualHost, id: string, last = ''): string 
     .reduce((a, b) => (b.epoch > a.epoch ? b : a))
   const move = newest.moves.find(isIt)
   if (move !== undefined) return move.stage
-  // A movement ends as planned only from its second stage.
+  // A movement completes only from the `read-new` stage, so if it vanishes in any other it was
+  // cancelled.
   if (last === 'prepare' || last === 'back') return 'cancelled'
   const decided = newest.settled.find(isIt)
   if (decided !== undefined) return decided.outcome
@@ -34,11 +39,11 @@ function standing(world: World, by: VirtualHost, id: string, last = ''): string 
   return by.node !== undefined && ringOf(by).own.some(isIt) ? 'asked' : 'over'
 }
 
-/** What befalls a request that n1 was asked for. */
+/** A request submitted to n1, with its expected states and withdrawal codes. */
 interface Story {
   readonly change: (hosts: readonly VirtualHost[]) => RingChange
   readonly before?: (at: Founded) => void
-  /** What happens in a state, once. */
+  /** Actions to run when the request enters the given state. */
   readonly then?: Readonly<Record<string, (at: Founded, id: string) => void>>
   readonly states: readonly string[]
   readonly told?: readonly string[]
@@ -54,7 +59,7 @@ const remove = (...hosts: readonly VirtualHost[]): RingChange => {
 }
 const removal = (hosts: readonly VirtualHost[]): RingChange => remove(nth(hosts, 4))
 
-/** Ends so many processes, and waits until the others know. */
+/** Returns an action that crashes the last `count` hosts and waits until they are marked down. */
 function without(count: number) {
   return ({ world, hosts }: Founded): void => {
     for (const host of hosts.slice(-count)) world.crash(host)
@@ -94,17 +99,17 @@ const stories: Readonly<Record<string, Story>> = {
     change: leave,
     states: ['asked', 'stored', 'told', 'prepare', 'read-new', 'done'],
   },
-  'what the ring has already is void': {
+  'a change that is already in effect is decided as void': {
     change: () => ({ kind: 'drop', name: 'shop' }),
     before: also(1, { kind: 'drop', name: 'shop' }),
     states: ['asked', 'stored', 'told', 'void'],
   },
-  'what contradicts an earlier request is refused': {
+  'a request that conflicts with an earlier one is rejected': {
     change: () => created(2),
     before: also(1, created(3)),
     states: ['asked', 'stored', 'told', 'refused'],
   },
-  'nobody hears of a request before the disk has it': {
+  'a request is not gossiped before it is persisted': {
     change: () => setting,
     before: ({ hosts }) => void (nth(hosts, 0).storing = 'fails'),
     then: {
@@ -116,21 +121,21 @@ const stories: Readonly<Record<string, Story>> = {
     },
     states: ['asked', 'stored', 'told', 'done'],
   },
-  'the removal of a node that comes back is over': {
+  'a removal is withdrawn if its node comes back': {
     change: removal,
     before: without(3),
     then: { told: restart(2, 3, 4) },
     states: ['asked', 'stored', 'told', 'over'],
     told: ['node-up'],
   },
-  'a removal ends with its agent': {
+  'a removal is withdrawn if the requesting agent restarts': {
     change: removal,
     before: without(3),
     then: { told: restart(0) },
     states: ['asked', 'stored', 'told', 'over'],
     told: ['agent-restarted'],
   },
-  'another request outlives its agent': {
+  'a configuration request survives a restart of the requesting agent': {
     change: () => setting,
     before: without(3),
     then: { told: restart(0, 2, 3, 4) },
@@ -160,7 +165,7 @@ const stories: Readonly<Record<string, Story>> = {
     then: { prepare: cancelAt(1) },
     states: ['asked', 'stored', 'told', 'prepare', 'cancelled'],
   },
-  'voters turn back what waits for a node that is removed, and the agent asks again': {
+  'a movement that waits for a removed node is rolled back and resubmitted': {
     change: leave,
     then: {
       prepare: ({ world, hosts }) => {
@@ -187,7 +192,8 @@ test.each(Object.entries(stories))('%s', (_, { change, before, then = {}, states
   const passed: string[] = []
   const hasEnded = (): boolean => {
     const state = standing(world, n1, id, passed.at(-1))
-    // Where a record has ended it, its agent hears of that a little later.
+    // If a record ends the request, the requester learns of it slightly later. Ignore that apparent
+    // return to `stored`.
     if (state !== passed.at(-1) && !(state === 'stored' && passed.includes('told'))) {
       passed.push(state)
       then[state]?.(at, id)
@@ -201,7 +207,7 @@ test.each(Object.entries(stories))('%s', (_, { change, before, then = {}, states
   expect(reasons).toEqual(told)
 })
 
-test(`of ${OWN_MAX} requests that wait at one agent others hear, and further ones are refused until one is cancelled`, () => {
+test(`an agent rejects requests beyond ${OWN_MAX} pending ones, but still accepts a cancel`, () => {
   const { world, hosts } = founded(3, { seed: 1 })
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   world.crash(nth(hosts, 2))
@@ -231,7 +237,7 @@ test.each<[string, RingChange, RingChange]>([
     { kind: 'create', ...copies(3), name: 'cart' },
     { kind: 'drop', name: 'cart' },
   ],
-])('%s is set back while its change is pending, and ends as it was', (_, change, back) => {
+])('reverting a pending change restores the original state: %s', (_, change, back) => {
   const { world, hosts } = founded(3, { seed: 1 })
   keyspace(world, hosts)
   const n1 = nth(hosts, 0)
@@ -242,7 +248,7 @@ test.each<[string, RingChange, RingChange]>([
   expect(recordOf(n1)).toMatchObject({ config: [], keyspaces: [copies(3)] })
 })
 
-test('a replication that waits is set back at another agent, and stays as it was', () => {
+test('a blocked replication change that is reverted through another agent has no effect', () => {
   const { world, hosts } = founded(3, { seed: 1 })
   keyspace(world, hosts)
   const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
@@ -257,7 +263,7 @@ test('a replication that waits is set back at another agent, and stays as it was
   expect(recordOf(n1)).toMatchObject({ moves: [], keyspaces: [copies(3)] })
 })
 
-test('a replication is set back while the voters decide on its change, and stays as it was', () => {
+test('a replication change that is reverted while the voters decide on it has no effect', () => {
   const { world, hosts } = founded(4, { seed: 2, keepsData: true })
   keyspace(world, hosts, 2)
   const n1 = nth(hosts, 0)
@@ -269,7 +275,7 @@ test('a replication is set back while the voters decide on its change, and stays
   expect(recordOf(n1)).toMatchObject({ moves: [], keyspaces: [copies(2)] })
 })
 
-test('a keyspace that is dropped while it waits to be made is never made', () => {
+test('a keyspace that is dropped while its creation is pending is never created', () => {
   const { world, hosts } = founded(4, { seed: 1, keepsData: true })
   keyspace(world, hosts)
   const n1 = nth(hosts, 0)

@@ -1,10 +1,10 @@
-/** A cluster at rest: what it costs on the wire, headers included, and that it falls with size. */
+/** Tests the bandwidth per node of an idle cluster, headers included. */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { sample, soaking } from '../soak.js'
 import { viewOf } from './story.js'
 
-/** What serf's agents send at these sizes, in bytes a second each. */
+/** The budget is what Serf's agents send at each cluster size, in bytes per second per node. */
 const budgets = [
   { count: 30, most: 341 },
   ...sample(
@@ -31,9 +31,9 @@ test.each(budgets)('at N = $count a node sends no more than $most B/s (seed 1)',
   expect(rate).toBeGreaterThan(100)
 })
 
-/** Of a hundred nodes, that is: sixty still send as much as thirty. */
+/** Needs the 100-node run: at 60 nodes the rate is still the same as at 30. */
 if (soaking)
-  test('the pace falls with N', () => {
+  test('the bandwidth per node is lower at 100 nodes than at 30', () => {
     expect(measured).toHaveLength(budgets.length)
     expect(measured.at(-1)).toBeLessThan(measured[0] ?? 0)
   })

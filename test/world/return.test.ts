@@ -1,4 +1,4 @@
-/** Coming back: the same host as a new generation, or somebody new at an old address. */
+/** Tests restarts: the same host with a new generation, or a new host ID at an old address. */
 import { describe, expect, test } from '@jest/globals'
 import { tagOf } from '../../src/gossip/identity.js'
 import { seeds } from '../soak.js'
@@ -21,7 +21,7 @@ describe.each([
   [5, 300, 2],
   [5, 2500, 3],
   [12, 15_000, 4],
-])('one of %i that is restarted after %i ms (seed %i)', (count, pause, seed) => {
+])('one of %i nodes restarts after %i ms (seed %i)', (count, pause, seed) => {
   const { world, hosts } = formed(count, { seed })
   const [witness, host] = [nth(hosts, 0), nth(hosts, count - 1)]
   const before = memberOf(world, witness, host.hostId)?.generation ?? 0
@@ -32,12 +32,12 @@ describe.each([
   const took = world.until(() => whole(world), 3000)
   world.run(10_000)
 
-  test('is up for all within three seconds, by its stored view alone', () => {
+  test('it rejoins within three seconds, using only its persisted view', () => {
     expect(took).toBeDefined()
     expect(whole(world)).toBe(true)
   })
 
-  test('keeps its host id and has a higher generation', () => {
+  test('it keeps its host ID and has a higher generation', () => {
     for (const other of hosts) {
       const held = viewOf(world, other).members.filter(({ name }) => name === host.name)
       expect(held.map(({ hostId }) => hostId)).toEqual([host.hostId])
@@ -46,14 +46,14 @@ describe.each([
     }
   })
 
-  test('is told of once by each, and not called down after that', () => {
+  test('each peer emits one member.up and does not mark it down afterwards', () => {
     const ups = tales(world, 'member.up', since).filter(({ by }) => by !== host.name)
     expect(ups.map(({ by }) => by).sort()).toEqual(namesOf(hosts.filter((other) => other !== host)))
     expect(tales(world, 'member.down', since + 1)).toEqual([])
   })
 })
 
-test('what is said of an earlier generation does not concern the new one (seed 5)', () => {
+test('rumors about an earlier generation do not affect the current one (seed 5)', () => {
   const { world, hosts } = formed(5, { seed: 5 })
   const [judge, liar, host] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 4)]
   const old = memberOf(world, judge, host.hostId)?.generation ?? 0
@@ -72,56 +72,62 @@ test('what is said of an earlier generation does not concern the new one (seed 5
   expect(viewOf(world, judge).counters['rumors.unknown']).toBeGreaterThanOrEqual(4)
 })
 
-describe.each(seeds(6, 7))('a restart with a lost disk without lines (seed %i)', (seed) => {
-  const { world, hosts } = formed(6, { seed, settings: { crashWait: 0 } })
-  const host = nth(hosts, 3)
-  const old = host.hostId
-  world.crash(host)
-  world.loseDisk(host)
-  const since = world.now
-  world.start(host, [nth(hosts, 0).address])
-  const others = hosts.filter((other) => other !== host)
-  const gone = world.until(
-    () => others.every((other) => memberOf(world, other, old)?.liveness === 'down'),
-    15_000,
-    250,
-  )
-  world.run(4000)
+describe.each(seeds(6, 7))(
+  'a restart with an empty disk, with liveness connections disabled (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(6, { seed, settings: { crashWait: 0 } })
+    const host = nth(hosts, 3)
+    const old = host.hostId
+    world.crash(host)
+    world.loseDisk(host)
+    const since = world.now
+    world.start(host, [nth(hosts, 0).address])
+    const others = hosts.filter((other) => other !== host)
+    const gone = world.until(
+      () => others.every((other) => memberOf(world, other, old)?.liveness === 'down'),
+      15_000,
+      250,
+    )
+    world.run(4000)
 
-  test('is a new member with the name and the address of the old', () => {
-    expect(host.hostId).not.toBe(old)
-    expect(seenBy(world, others, host)).toEqual(others.map(() => 'up'))
-  })
+    test('creates a new member with the old name and address', () => {
+      expect(host.hostId).not.toBe(old)
+      expect(seenBy(world, others, host)).toEqual(others.map(() => 'up'))
+    })
 
-  test('makes both conflicts known', () => {
-    const names = tales(world, 'name.conflict', since).map(({ event }) => event.name)
-    const addresses = tales(world, 'address.conflict', since).map(({ event }) => event.address)
-    expect(new Set(names)).toEqual(new Set([host.name]))
-    expect(new Set(addresses)).toEqual(new Set([host.address]))
-  })
+    test('causes both a name conflict and an address conflict', () => {
+      const names = tales(world, 'name.conflict', since).map(({ event }) => event.name)
+      const addresses = tales(world, 'address.conflict', since).map(({ event }) => event.address)
+      expect(new Set(names)).toEqual(new Set([host.name]))
+      expect(new Set(addresses)).toEqual(new Set([host.address]))
+    })
 
-  test('lets the old one go down within six seconds, and nobody else', () => {
-    expect(gone).toBeLessThanOrEqual(6000)
-    const downs = tales(world, 'member.down', since).map(({ event }) => event.member.hostId)
-    expect(new Set(downs)).toEqual(new Set([old]))
-    expect(whole(world)).toBe(true)
-  })
-})
+    test('gets only the old instance marked down, within six seconds', () => {
+      expect(gone).toBeLessThanOrEqual(6000)
+      const downs = tales(world, 'member.down', since).map(({ event }) => event.member.hostId)
+      expect(new Set(downs)).toEqual(new Set([old]))
+      expect(whole(world)).toBe(true)
+    })
+  },
+)
 
-test.each(seeds(6, 7))('with lines one that lost its disk is soon missed (seed %i)', (seed) => {
-  const { world, hosts } = formed(6, { seed })
-  const [host, others] = [nth(hosts, 3), hosts.filter((_, i) => i !== 3)]
-  const old = host.hostId
-  const since = world.now
-  world.crash(host)
-  world.loseDisk(host)
-  world.start(host, [nth(hosts, 0).address])
-  const isMissed = (): boolean =>
-    others.every((other) => memberOf(world, other, old)?.liveness === 'down')
-  expect(world.until(isMissed, 3000)).toBeDefined()
-  expect(calledDown(world, since)).toEqual([host.name])
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
-})
+test.each(seeds(6, 7))(
+  'with liveness connections, the old instance of a wiped node is marked down within 3 s (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(6, { seed })
+    const [host, others] = [nth(hosts, 3), hosts.filter((_, i) => i !== 3)]
+    const old = host.hostId
+    const since = world.now
+    world.crash(host)
+    world.loseDisk(host)
+    world.start(host, [nth(hosts, 0).address])
+    const isMissed = (): boolean =>
+      others.every((other) => memberOf(world, other, old)?.liveness === 'down')
+    expect(world.until(isMissed, 3000)).toBeDefined()
+    expect(calledDown(world, since)).toEqual([host.name])
+    expect(world.until(() => whole(world), 3000)).toBeDefined()
+  },
+)
 
 describe.each(seeds(8, 9))('the same host at a new address (seed %i)', (seed) => {
   const { world, hosts } = formed(5, { seed })
@@ -142,7 +148,7 @@ describe.each(seeds(8, 9))('the same host at a new address (seed %i)', (seed) =>
     }
   })
 
-  test('is no conflict', () => {
+  test('causes no conflict', () => {
     expect(tales(world, 'name.conflict')).toEqual([])
     expect(tales(world, 'address.conflict')).toEqual([])
     expect(tales(world, 'identity.conflict')).toEqual([])
@@ -154,7 +160,7 @@ test.each([
   [300, 0],
   [1000, 1],
 ])(
-  'all are restarted in turn, each back after %i ms: called down %i times (seed 10)',
+  'in a rolling restart with %i ms of downtime, each peer marks a node down %i times (seed 10)',
   (gone, times) => {
     const { world, hosts } = formed(5, { seed: 10 })
     for (const host of hosts) {
@@ -178,17 +184,20 @@ test('all are restarted at once, and find each other without a seed (seed 11)', 
   expect(world.until(() => whole(world), 5000)).toBeDefined()
 })
 
-test.each(seeds(13, 14))('all restart while the network is down for long (seed %i)', (seed) => {
-  const { world, hosts } = formed(6, { seed })
-  for (const host of hosts) world.crash(host)
-  world.network.passes = () => false
-  for (const host of hosts) world.start(host)
-  world.run(60_000)
-  world.network.passes = () => true
-  expect(world.until(() => whole(world), 10_000, 250)).toBeDefined()
-})
+test.each(seeds(13, 14))(
+  'nodes that all restart during a long network outage reconnect afterwards (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(6, { seed })
+    for (const host of hosts) world.crash(host)
+    world.network.passes = () => false
+    for (const host of hosts) world.start(host)
+    world.run(60_000)
+    world.network.passes = () => true
+    expect(world.until(() => whole(world), 10_000, 250)).toBeDefined()
+  },
+)
 
-test('one that left and began again while it was cut off joins later (seed 15)', () => {
+test('a node that left and restarted while partitioned rejoins after the partition heals (seed 15)', () => {
   const { world, hosts } = formed(4, { seed: 15 })
   const host = nth(hosts, 2)
   world.tell(host, { kind: 'leave' })
@@ -200,7 +209,7 @@ test('one that left and began again while it was cut off joins later (seed 15)',
   expect(world.until(() => whole(world), 10_000, 250)).toBeDefined()
 })
 
-test('one that was held down for long while another restarted learns of it (seed 12)', () => {
+test("a node learns of a peer's restart that happened during its own long pause (seed 12)", () => {
   const { world, hosts } = formed(6, { seed: 12 })
   const [sleeper, other] = [nth(hosts, 1), nth(hosts, 4)]
   world.stall(sleeper, 30_000)

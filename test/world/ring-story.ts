@@ -1,4 +1,7 @@
-/** Words for the stories of the ring: who holds which record, and when all hold the same. */
+/**
+ * Helpers for ring tests in the simulated cluster: bootstrap, submit changes, inspect records and
+ * wait for agreement.
+ */
 import { known } from '../../src/base/assert.js'
 import type { RingChange } from '../../src/cluster/intent.js'
 import type { RingView } from '../../src/cluster/reports/ring-view.js'
@@ -14,7 +17,7 @@ export interface Founded {
   readonly hosts: readonly VirtualHost[]
 }
 
-/** A cluster of so many that has founded its ring. */
+/** Starts `count` nodes and runs until they have bootstrapped a ring. */
 export function founded(count: number, options: Omit<WorldOptions, 'expect'>): Founded {
   const world = new World({ ...options, expect: count })
   const hosts = world.boot(count)
@@ -31,25 +34,29 @@ export function recordOf(host: VirtualHost): RingRecord {
   return known(host.node?.record?.record, `record of ${host.name}`)
 }
 
-/** 0 before there is a record. */
+/** Returns 0 if the host has no ring record. */
 export function epochOf(host: VirtualHost): number {
   return host.node?.record?.record.epoch ?? 0
 }
 
-/** Names and states of the members in a record, in order of name. */
+/** Returns the sorted member names, each followed by its state unless that is `normal`. */
 export function membersIn(record: RingRecord): string[] {
   const said = ({ name, state }: RecordMember): string =>
     state === 'normal' ? name : `${name} ${state}`
   return record.members.map(said).sort()
 }
 
-/** All of these hold one and the same record, and nothing is under way in it. */
+/** Returns whether the hosts have the same record, with no movement in progress. */
 export function settled(hosts: readonly VirtualHost[]): boolean {
   const digests = new Set(hosts.map((host) => host.node?.record?.digest ?? ''))
   return digests.size === 1 && hosts[0]?.node?.record?.record.moves.length === 0
 }
 
-/** Lets time pass until these have settled on a record that satisfies. @returns how long it took */
+/**
+ * Runs until the hosts agree on a record that has no movements and satisfies the predicate. Throws
+ * on timeout.
+ * @returns the elapsed milliseconds
+ */
 export function settle(
   world: World,
   hosts: readonly VirtualHost[],
@@ -74,7 +81,7 @@ export function intend(world: World, host: VirtualHost, wish: RingChange): void 
   world.tell(host, { kind: 'intend', wish })
 }
 
-/** A keyspace with so many copies in dc1, so that joining and leaving move data. */
+/** Creates the keyspace `shop`, replicated in dc1, so that joins and leaves move data. */
 export function keyspace(world: World, hosts: readonly VirtualHost[], copies = 3): void {
   const [first] = hosts
   if (first === undefined) return
@@ -82,14 +89,14 @@ export function keyspace(world: World, hosts: readonly VirtualHost[], copies = 3
   settle(world, hosts, ({ keyspaces }) => keyspaces.length === 1)
 }
 
-/** A further host that joins by the others. */
+/** Adds and starts a host that uses existing hosts as seeds. */
 export function joiner(world: World, name: string): VirtualHost {
   const host = world.add(name)
   world.start(host, world.seedsOf(host))
   return host
 }
 
-/** Parts the hosts in two: nothing passes between these and the others. */
+/** Blocks all traffic between the given hosts and the others. */
 export function part(world: World, side: readonly VirtualHost[]): void {
   const inside = new Set(side)
   world.network.passes = (from, to) => inside.has(from) === inside.has(to)
@@ -99,7 +106,7 @@ export function heal(world: World): void {
   world.network.passes = () => true
 }
 
-/** The reasons of all records after the first, in the order of their epochs. */
+/** Returns the reasons of all records after the first, in epoch order. */
 export function recordedReasons(world: World): PlanReason[] {
   const byEpoch = new Map(
     tales(world, 'ring.changed').map(({ event }) => [event.epoch, event.reasons]),

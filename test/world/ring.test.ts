@@ -1,4 +1,7 @@
-/** Changes of the ring, decided by whoever is there: no leader, no sleep, and never by a minority. */
+/**
+ * Tests leaderless ring changes in a simulated cluster: joins, leaves, removals and replacements,
+ * under crashes and partitions.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -22,7 +25,7 @@ import {
 } from './ring-story.js'
 
 describe('a join', () => {
-  test('of a fourth node settles within five seconds, by itself', () => {
+  test('of a fourth node completes automatically within five seconds', () => {
     const { world, hosts } = founded(3, { seed: 1 })
     keyspace(world, hosts)
     joiner(world, 'n4')
@@ -35,31 +38,34 @@ describe('a join', () => {
     ])
   })
 
-  // Operators go on to the next host when they read `settled`.
-  test.each([1, 3])('is waited for by the status of all who know of it (seed %i)', (seed) => {
-    const { world, hosts } = founded(3, { seed })
-    keyspace(world, hosts)
-    joiner(world, 'n4')
-    const early = new Set<string>()
-    const isIn = (host: VirtualHost): boolean =>
-      epochOf(host) > 0 && membersIn(recordOf(host)).includes('n4')
-    const took = world.until(
-      () => {
-        const said = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
-        for (const { host, status } of said) {
-          const knows = status?.nodes.length === 4
-          if (knows && status.settled && !isIn(host)) early.add(host.name)
-        }
-        return said.every(({ host, status }) => isIn(host) && status?.settled)
-      },
-      20_000,
-      2,
-    )
-    expect([...early]).toEqual([])
-    expect(took).toBeDefined()
-  })
+  // Operators move on to the next host once the status reports `settled`.
+  test.each([1, 3])(
+    'keeps the status unsettled on every node that knows of it (seed %i)',
+    (seed) => {
+      const { world, hosts } = founded(3, { seed })
+      keyspace(world, hosts)
+      joiner(world, 'n4')
+      const early = new Set<string>()
+      const isIn = (host: VirtualHost): boolean =>
+        epochOf(host) > 0 && membersIn(recordOf(host)).includes('n4')
+      const took = world.until(
+        () => {
+          const said = world.live.map((host) => ({ host, status: host.node?.status(world.now) }))
+          for (const { host, status } of said) {
+            const knows = status?.nodes.length === 4
+            if (knows && status.settled && !isIn(host)) early.add(host.name)
+          }
+          return said.every(({ host, status }) => isIn(host) && status?.settled)
+        },
+        20_000,
+        2,
+      )
+      expect([...early]).toEqual([])
+      expect(took).toBeDefined()
+    },
+  )
 
-  test('of several at once is queued, and none is refused', () => {
+  test('of several nodes at once is queued, and none is rejected', () => {
     const { world, hosts } = founded(3, { seed: 2 })
     keyspace(world, hosts)
     for (const name of ['n4', 'n5', 'n6']) joiner(world, name)
@@ -69,7 +75,7 @@ describe('a join', () => {
     expect(outcomes).toEqual(['done', 'done', 'done', 'done'])
   })
 
-  test('waits for the copies, and goes on when they are there', () => {
+  test('waits for streaming and then completes', () => {
     const { world, hosts } = founded(3, { seed: 3, keepsData: true })
     keyspace(world, hosts)
     const fourth = joiner(world, 'n4')
@@ -87,7 +93,7 @@ describe('a join', () => {
     settle(world, world.hosts, ({ members }) => members.every(({ state }) => state === 'normal'))
   })
 
-  test('that is cancelled leaves the ring as it was, and bans the newcomer', () => {
+  test('that is cancelled leaves the ring unchanged and bans the joining node', () => {
     const { world, hosts } = founded(3, { seed: 4, keepsData: true })
     keyspace(world, hosts)
     const fourth = joiner(world, 'n4')
@@ -102,7 +108,7 @@ describe('a join', () => {
     expect(tales(world, 'self.banned').map(({ by }) => by)).toEqual(['n4'])
   })
 
-  test('goes on after the joiner, or any other, crashed and came back', () => {
+  test('completes after the joining node or any member crashes and restarts', () => {
     for (let victim = 0; victim < 4; victim++) {
       const { world, hosts } = founded(3, { seed: 10 + victim })
       keyspace(world, hosts)
@@ -125,8 +131,8 @@ function settleStage(world: World, stage: string): void {
   expect(there).toBeDefined()
 }
 
-describe('leaving', () => {
-  test('hands the ranges over, and tells the node that it may stop', () => {
+describe('a decommission', () => {
+  test("hands over the node's ranges and notifies it that it may stop", () => {
     const { world, hosts } = founded(4, { seed: 5 })
     keyspace(world, hosts)
     const [first, second, third, fourth] = hosts
@@ -138,7 +144,7 @@ describe('leaving', () => {
     expect(recordOf(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'left' }])
   })
 
-  test('is refused at once where a keyspace would lack copies', () => {
+  test('is rejected at once if a keyspace would have too few replicas', () => {
     const { world, hosts } = founded(3, { seed: 6 })
     keyspace(world, hosts)
     intend(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 2).hostId, force: false })
@@ -158,8 +164,8 @@ describe('leaving', () => {
   })
 })
 
-describe('the dead', () => {
-  test('change nothing by being dead', () => {
+describe('failed nodes', () => {
+  test('do not change the ring by themselves', () => {
     const { world, hosts } = founded(4, { seed: 7 })
     keyspace(world, hosts)
     const before = epochOf(nth(hosts, 0))
@@ -168,7 +174,7 @@ describe('the dead', () => {
     expect(hosts.slice(0, 3).map(epochOf)).toEqual([before, before, before])
   })
 
-  test('are removed by an intent, and what they held is copied from the others', () => {
+  test('are removed on request, and cannot rejoin', () => {
     const { world, hosts } = founded(4, { seed: 8 })
     keyspace(world, hosts)
     const dead = nth(hosts, 3)
@@ -183,7 +189,7 @@ describe('the dead', () => {
     expect(dead.node).toBeUndefined()
   })
 
-  test('are replaced by a node with another identity in the same place', () => {
+  test('can be replaced by a new node that takes over their tokens', () => {
     const { world, hosts } = founded(3, { seed: 9 })
     keyspace(world, hosts)
     const dead = nth(hosts, 2)
@@ -202,7 +208,7 @@ describe('the dead', () => {
     expect(taken).toEqual(tokens)
   })
 
-  test('are not removed while they are alive, whoever says so', () => {
+  test('are not removed on request if they still respond', () => {
     const { world, hosts } = founded(4, { seed: 10 })
     const wish = {
       kind: 'remove',
@@ -217,7 +223,7 @@ describe('the dead', () => {
 })
 
 describe('a partition', () => {
-  test('lets the majority go on, freezes the minority, and both are one after it', () => {
+  test('blocks changes in the minority, whose request is applied after healing', () => {
     const { world, hosts } = founded(5, { seed: 11 })
     keyspace(world, hosts)
     const minority = hosts.slice(3)
@@ -239,7 +245,7 @@ describe('a partition', () => {
     settle(world, hosts, ({ keyspaces }) => keyspaces.length === 0)
   })
 
-  test('with a newcomer on either side lets only the majority take its own in', () => {
+  test("with a joining node on each side admits only the majority's until it heals", () => {
     const { world, hosts } = founded(5, { seed: 12 })
     const left = hosts.slice(0, 3)
     const right = hosts.slice(3)
@@ -262,8 +268,8 @@ describe('a partition', () => {
   })
 })
 
-describe('whoever proposes', () => {
-  test('any one may be killed, each time, and changes never stop', () => {
+describe('ring consensus', () => {
+  test('keeps deciding changes if the latest proposer is killed each time', () => {
     const { world, hosts } = founded(5, { seed: 13 })
     for (let i = 0; i < 6; i++) {
       const proposed = tales(world, 'ring.proposed').at(-1)
@@ -283,7 +289,7 @@ describe('whoever proposes', () => {
     settle(world, hosts, ({ epoch }) => epoch === 7)
   })
 
-  test('and votes on an old copy of its disk never votes again', () => {
+  test('permanently excludes a voter whose disk was restored from a backup', () => {
     const { world, hosts } = founded(3, { seed: 14 })
     const host = nth(hosts, 2)
     const old = new Map(host.disk)
@@ -301,7 +307,7 @@ describe('whoever proposes', () => {
     expect(ringOf(host).votes).toBe(false)
   })
 
-  test('two operators who contradict each other: one is heard, and the ring goes on', () => {
+  test('applies one of two conflicting requests and voids the other', () => {
     const { world, hosts } = founded(4, { seed: 15 })
     keyspace(world, hosts, 2)
     const target = nth(hosts, 3).hostId
@@ -314,10 +320,10 @@ describe('whoever proposes', () => {
   })
 })
 
-test('one stuck voter does not freeze the ring: it is named, and passed over', () => {
+test('a voter with a hung disk is reported as lagging and does not block changes', () => {
   const { world, hosts } = founded(4, { seed: 16 })
   const stuck = nth(hosts, 3)
-  // Its disk hangs: it is alive, and stays at the record that it has.
+  // With a hung disk the node stays alive but cannot advance its record.
   stuck.storing = 'hangs'
   keyspace(world, hosts.slice(0, 3))
   intend(world, nth(hosts, 0), { kind: 'drop', name: 'shop' })
@@ -327,7 +333,7 @@ test('one stuck voter does not freeze the ring: it is named, and passed over', (
   expect(new Set(named)).toEqual(new Set([stuck.hostId]))
 })
 
-test('no two records of one epoch are ever held, through runs of trouble', () => {
+test('nodes never hold different records for one epoch under random faults', () => {
   for (let seed = 1; seed <= sample(10, 2); seed++) {
     const random = Random.from(seed).fork('ring trouble')
     const { world, hosts } = founded(5, { seed, link: { loss: 0.02 } })
@@ -372,8 +378,8 @@ test('no two records of one epoch are ever held, through runs of trouble', () =>
   }
 })
 
-describe('who a node says that it is', () => {
-  test('may be the name of the dead node that it replaces', () => {
+describe('the node to be replaced', () => {
+  test('can be specified by name', () => {
     const { world, hosts } = founded(3, { seed: 18 })
     world.crash(nth(hosts, 2))
     world.run(8000)
@@ -387,7 +393,7 @@ describe('who a node says that it is', () => {
     )
   })
 
-  test('to replace nobody, or one of another rack, is told on the spot and asked of nobody', () => {
+  test('must exist and be in the same rack, or the request is rejected locally', () => {
     const { world, hosts } = founded(3, { seed: 19 })
     const [lost, astray] = [world.add('n4'), world.add('n5', { rack: 'other' })]
     lost.replaces = 'n9'
@@ -404,7 +410,7 @@ describe('who a node says that it is', () => {
   })
 })
 
-test('an old disk is known for one even after all who had seen it started again', () => {
+test('a stale disk is detected even after all nodes have restarted', () => {
   const { world, hosts } = founded(3, { seed: 20 })
   const host = nth(hosts, 2)
   const old = new Map(host.disk)
@@ -417,7 +423,7 @@ test('an old disk is known for one even after all who had seen it started again'
   expect(tales(world, 'ring.muted').map(({ by }) => by)).toEqual(['n3'])
 })
 
-test('no status is settled between the request for a leave and its end', () => {
+test('the status is not settled between a leave request and its completion', () => {
   const { world, hosts } = founded(4, { seed: 1 })
   keyspace(world, hosts)
   const n1 = nth(hosts, 0)

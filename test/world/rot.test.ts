@@ -1,4 +1,7 @@
-/** A disk that damages rows while clients are at work: none of it is ever read or copied. */
+/**
+ * Tests disks that corrupt rows under client load. Corrupt data must never be returned to clients
+ * or streamed.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { runRing } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
@@ -7,7 +10,7 @@ import { RowStore } from '../../simulations/data/row-store.js'
 const names = ['n1', 'n2', 'n3', 'n4']
 const rot = (at: number, node: string) => ({ at, act: { kind: 'rot', node, oneIn: 2 } }) as const
 
-/** n4 joins meanwhile, so that damaged rows are copied from too. */
+/** n4 joins during the run, so that streaming also reads corrupt rows. */
 const scenario: RingScenario = {
   name: 'rotting rows',
   founders: 3,
@@ -31,19 +34,22 @@ afterEach(() => {
   jest.restoreAllMocks()
 })
 
-test('a stored row rots: it is mended from the others, and nobody is told what the disk made of it', async () => {
+test('clients never read corrupt data while stored rows are being corrupted', async () => {
   const { violations, counts } = await runRing(scenario, 1)
   expect(violations).toEqual([])
   expect(counts.reads).toBeGreaterThan(50)
 })
 
-test('without its checksum it is found by the history of the clients', async () => {
+test('with checksums disabled, the history checker detects the corruption', async () => {
   jest.spyOn(RowStore.prototype, 'isRotten').mockReturnValue(false)
   const { violations } = await runRing(scenario, 1)
   expect(violations.map(({ check }) => check)).toContain('history')
 })
 
-/** A keyspace gets a third copy. Meanwhile disks refuse writes, and one loses the only old copy of a write at ONE. */
+/**
+ * The replication factor rises from 2 to 3 while disks fail writes. Then the only old replica of a
+ * write at consistency ONE is corrupted.
+ */
 const lonely: RingScenario = {
   name: 'damaged while its range moves',
   founders: 3,
@@ -65,7 +71,7 @@ const lonely: RingScenario = {
   trouble: 5418,
 }
 
-test('a write at ONE whose only old copy is damaged may be on a new replica alone', async () => {
+test('a write at ONE may survive only on a new replica if its sole old replica is corrupt', async () => {
   const { violations, counts } = await runRing(lonely, 4)
   expect(violations).toEqual([])
   expect(counts['rows damaged']).toBeGreaterThan(0)

@@ -1,4 +1,4 @@
-/** A scenario runs to an outcome: the same each time, checked all along, and with its counts. */
+/** Tests the scenario runner: determinism, invariant checks and counters. */
 import { expect, test } from '@jest/globals'
 import { Run, run } from '../../simulations/run.js'
 import type { Scenario } from '../../simulations/scenario.js'
@@ -23,7 +23,7 @@ const scenario: Scenario = {
   calm: 30_000,
 }
 
-test('a run through trouble passes, and its counts show what happened', () => {
+test('a scenario with faults passes, and its counters reflect the faults', () => {
   const { violations, passed, counts, measures } = run(scenario, 1)
   expect(violations).toEqual([])
   expect(passed).toBe(true)
@@ -40,7 +40,7 @@ test('the same seed gives the same hash, another seed another', () => {
   expect(third.traceHash).not.toBe(first.traceHash)
 })
 
-test('in slices of a few events it is the same run', () => {
+test('running a scenario in small slices gives the same outcome', () => {
   const whole = run(scenario, 3)
   const sliced = new Run(scenario, 3, {})
   let slices = 1
@@ -49,7 +49,7 @@ test('in slices of a few events it is the same run', () => {
   expect(slices).toBeGreaterThan(whole.counts.steps / 7)
 })
 
-test('a hasty run ends once all agree and stay so', () => {
+test('with the hasty option, a run ends early once the cluster has converged', () => {
   const { measures, passed } = run(scenario, 1, { hasty: true })
   expect(passed).toBe(true)
   expect(measures.seconds).toBeLessThan(50)

@@ -1,6 +1,6 @@
 /**
- * The named scenarios: each makes the value it promises within its bounds, passes at a small size,
- * and measures what it is about. Plain SWIM is measurably worse where it should be.
+ * Tests the scenario catalogue: each scenario passes at a small size and produces its measurements,
+ * and plain SWIM performs worse where expected.
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
@@ -28,7 +28,7 @@ function measured(name: string, given: Given, seed: number, configuration = 'mur
   return run.measured
 }
 
-/** Small enough for a test, large enough that everybody has others to ask. */
+/** Small enough to run quickly, but large enough for indirect probes. */
 const small: Readonly<Record<string, Given>> = {
   stall: { nodes: 16, stalled: 3, span: 30_000, stop: 4000 },
   flipflop: { nodes: 16 },
@@ -40,7 +40,7 @@ const small: Readonly<Record<string, Given>> = {
 /** Enough for several rounds of gossip. */
 const MANY = sample(40, 24)
 
-/** Those that are run once more, with this seed and with another. */
+/** Scenarios that are run again, with the same seed and with another, to check determinism. */
 const REPEATED = sample<readonly string[]>(
   catalogue.map(({ name }) => name),
   ['churn'],
@@ -51,7 +51,7 @@ describe.each(catalogue.map(({ name }) => name))('%s', (name) => {
 
   const first = measured(name, given, 3)
 
-  test('passes', () => {
+  test('passes at a small size', () => {
     expect(first.outcome.violations).toEqual([])
     expect(first.outcome.passed).toBe(true)
   })
@@ -63,14 +63,14 @@ describe.each(catalogue.map(({ name }) => name))('%s', (name) => {
   })
 })
 
-test('half the cluster knows of a join and a fact long before a round is over', () => {
+test('a join and a metadata update reach all nodes, the update in a median of under 200 ms', () => {
   const { summary } = measured('convergence', { nodes: MANY }, 5)
   expect(summary['arrivalMissed']).toBe(0)
   expect(summary['factMissed']).toBe(0)
   expect(summary['factMedianMs']).toBeLessThan(200)
 })
 
-test('a crash is known to all in less than half of the time that plain SWIM takes', () => {
+test('all nodes detect a crash in less than half the time of plain SWIM', () => {
   const [ours, swim] = ['murmur', 'swim'].map(
     (configuration) => measured('detection', { nodes: MANY }, 6, configuration).summary,
   )
@@ -78,13 +78,13 @@ test('a crash is known to all in less than half of the time that plain SWIM take
   expect(ours?.['detectionLastMs']).toBeLessThan(Number(swim?.['detectionLastMs']) / 2)
 })
 
-test('under loss plain SWIM raises false alarms, ours none', () => {
+test('under heavy loss, plain SWIM has false positives and the default protocol has none', () => {
   const given = { nodes: sample(30, 16), loss: 50 }
   expect(measured('loss', given, 7, 'swim').summary['falseAlarms']).toBeGreaterThan(50)
   expect(measured('loss', given, 7).summary['falseAlarms']).toBe(0)
 })
 
-test('options out of bounds are refused with the range, unknown ones with the nearest name', () => {
+test('invalid scenario options are rejected with their range, and unknown ones with a suggestion', () => {
   const stall = catalogue.find(({ name }) => name === 'stall')
   const built = stall?.build({ nodes: 1, stoped: 3 }, Random.from(1))
   expect(built).toMatchObject({ kind: 'refused' })

@@ -1,10 +1,13 @@
-/** Seeds: tried as long as they are silent, and a way back together when all else is forgotten. */
+/**
+ * Tests that unresponsive seeds are retried, and that seeds reconnect clusters that have forgotten
+ * each other.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import { formed, nth, tales, viewOf, whole } from './story.js'
 
-describe.each(seeds(1, 2))('a seed where nobody is (seed %i)', (seed) => {
+describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   const world = new World({ seed })
   const lone = world.add('lone')
   const late = world.add('late')
@@ -22,25 +25,25 @@ describe.each(seeds(1, 2))('a seed where nobody is (seed %i)', (seed) => {
   world.run(5000)
   const triesThen = tries
 
-  test('is tried on and on, at a bounded pace', () => {
+  test('is retried indefinitely at a bounded rate', () => {
     expect(triesAlone).toBeGreaterThan(30)
     expect(triesAlone).toBeLessThanOrEqual(130)
   })
 
-  test('is told of, at first and then now and again', () => {
+  test('is reported on the first try and every twentieth after it', () => {
     expect(silent[0]?.at).toBeLessThan(1000)
     expect(silent.map(({ event }) => event.tries)).toEqual(silent.map((_, index) => 1 + 20 * index))
     expect(silent.length).toBeGreaterThanOrEqual(2)
     expect(shown).toEqual(['trying'])
   })
 
-  test('is joined as soon as somebody is there', () => {
+  test('is joined as soon as it starts', () => {
     expect(joined).toBeDefined()
     expect(tales(world, 'seed.joined').map(({ by }) => by)).toEqual(['lone'])
     expect(viewOf(world, lone).seeds.map(({ state }) => state)).toEqual(['joined'])
   })
 
-  test('is not tried any more after that', () => {
+  test('is no longer retried once joined', () => {
     tries = 0
     world.network.onSent = ({ to, bytes }) => {
       if (to === late.address && bytes.length > 60) tries++
@@ -51,7 +54,7 @@ describe.each(seeds(1, 2))('a seed where nobody is (seed %i)', (seed) => {
   })
 })
 
-test('one dead seed of two does not keep anybody from joining by the other (seed 3)', () => {
+test('a node joins through a live seed although another seed is dead (seed 3)', () => {
   const { world, hosts } = formed(3, { seed: 3 })
   const late = world.add('late')
   world.start(late, ['10.66.0.1:7946', nth(hosts, 2).address, late.address])
@@ -60,7 +63,7 @@ test('one dead seed of two does not keep anybody from joining by the other (seed
   expect(viewOf(world, late).seeds.map(({ state }) => state)).toEqual(['trying', 'joined'])
 })
 
-test('all start at once and name each other as seeds (seed 4)', () => {
+test('nodes that start together with each other as seeds form one cluster (seed 4)', () => {
   const world = new World({ seed: 4 })
   const hosts = Array.from({ length: 6 }, (_, index) => world.add(`n${index + 1}`))
   const addresses = hosts.map(({ address }) => address)
@@ -68,7 +71,7 @@ test('all start at once and name each other as seeds (seed 4)', () => {
   expect(world.until(() => whole(world), 3000)).toBeDefined()
 })
 
-describe.each(seeds(5, 6))('two halves that never heard of each other (seed %i)', (seed) => {
+describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) => {
   const { world, hosts } = formed(3, { seed })
   const others = ['m1', 'm2', 'm3', 'm4'].map((name) => world.add(name))
   const first = nth(others, 0)
@@ -76,7 +79,7 @@ describe.each(seeds(5, 6))('two halves that never heard of each other (seed %i)'
   world.run(8000)
   const apart = whole(world, hosts) && whole(world, others)
 
-  test('are one as soon as a seed is resolved to the other half', () => {
+  test('merge as soon as one gets a seed in the other', () => {
     expect(apart).toBe(true)
     world.tell(nth(hosts, 1), { kind: 'seeds', addresses: [nth(others, 2).address] })
     expect(world.until(() => whole(world), 5000)).toBeDefined()
@@ -99,14 +102,14 @@ test('a split in which each side forgot the other heals by seeds (seed 7)', () =
   expect(world.until(() => whole(world), 5000)).toBeDefined()
 })
 
-test('a seed whose answers take longer than ackCap is joined too (seed 1)', () => {
+test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
   const world = new World({ seed: 1, link: { delay: { kind: 'constant', of: 300 } } })
   const hosts = world.boot(2)
   world.run(20_000)
   expect(viewOf(world, nth(hosts, 1)).seeds).toMatchObject([{ state: 'joined' }])
 })
 
-test('a seed that answers a node with a full table is not silent, and the table is named once (seed 1)', () => {
+test('with a full member table, a responding seed is shown as refused, and members.full is emitted once (seed 1)', () => {
   const world = new World({ seed: 1, settings: { membersMax: 1 } })
   const [full, seed] = [world.add('full'), world.add('seed')]
   world.start(full, [seed.address])

@@ -1,10 +1,13 @@
-/** Stores in other processes that say by which epoch they serve hold up the movements of their ranges. */
+/**
+ * An external store reports the epoch that it serves. Range movements wait until enough stores have
+ * caught up.
+ */
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { founded, epochOf, intend, joiner, keyspace, ringOf, settle } from './ring-story.js'
 import { nth, viewOf } from './story.js'
 
-test('a movement waits for stores, not for their nodes, and for most of them only', () => {
+test('a movement waits until a majority of external stores serve its epoch', () => {
   const { world, hosts } = founded(3, { seed: 1, keepsData: true })
   keyspace(world, hosts)
   const before = epochOf(nth(hosts, 0))
@@ -12,12 +15,12 @@ test('a movement waits for stores, not for their nodes, and for most of them onl
   const n4 = joiner(world, 'n4')
   expect(world.until(() => hosts.every((host) => epochOf(host) > before), 20_000)).toBeDefined()
   const now = epochOf(nth(hosts, 0))
-  // All nodes act on it; a store may still take writes for the old replicas alone.
+  // All nodes have the new epoch, but a store may still be writing only to the old replicas.
   const [one, two, slow] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   world.tell(one, { kind: 'served', epoch: now })
   world.run(10_000)
   expect(ringOf(n4).copies).toEqual([])
-  // What it said holds over a restart of its agent.
+  // The reported epoch survives a restart of the agent.
   world.crash(two)
   world.start(two, world.seedsOf(two))
   world.run(10_000)
@@ -37,7 +40,7 @@ test('a movement waits for stores, not for their nodes, and for most of them onl
   settle(world, world.hosts, ({ members }) => members.every(({ state }) => state === 'normal'))
 })
 
-test('the first word of a store is of the present epoch, and none is of a later one', () => {
+test("a store's first report must be the current epoch, and later reports cannot go backwards", () => {
   const { world, hosts } = founded(3, { seed: 1, keepsData: true })
   keyspace(world, hosts)
   const first = nth(hosts, 0)
@@ -47,7 +50,7 @@ test('the first word of a store is of the present epoch, and none is of a later 
     world.run(100)
     return ringOf(first).served
   }
-  // Others have counted its node at the epoch before this word.
+  // Before the first report, peers already count this node as being at the current epoch.
   expect(says(epoch - 1)).toBeNull()
   expect(says(epoch + 1)).toBeNull()
   expect(says(epoch)).toBe(epoch)

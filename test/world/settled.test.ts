@@ -1,4 +1,4 @@
-/** A cluster that begins settled is like one that formed: at rest, and awake. */
+/** Tests that a cluster preloaded in the converged state behaves like one that formed by gossip. */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { calledDown, digests, nth, tales, viewOf, whole } from './story.js'
@@ -7,13 +7,13 @@ const world = new World({ seed: 1 })
 const hosts = Array.from({ length: 40 }, (_, index) => world.add(`n${index + 1}`))
 world.settle(hosts)
 
-test('all know all from the start, tokens included', () => {
+test('a preloaded cluster starts converged, with all tokens known', () => {
   expect(whole(world)).toBe(true)
   const tokens = viewOf(world, nth(hosts, 7)).members.flatMap(({ facts }) => facts)
   expect(tokens.filter(({ key }) => key === 'tokens')).toHaveLength(40)
 })
 
-test('nobody has anything to tell', () => {
+test('a preloaded cluster is idle, without suspicions or view changes', () => {
   const before = hosts.map(({ packetsSent }) => packetsSent)
   world.run(20_000)
   const sent = hosts.reduce((sum, host, index) => sum + host.packetsSent - nth(before, index), 0)
@@ -23,7 +23,7 @@ test('nobody has anything to tell', () => {
   expect(digests(world)).toHaveLength(1)
 })
 
-test('a crash is found, and a newcomer is met', () => {
+test('a preloaded cluster detects a crash and admits a new node', () => {
   world.crash(nth(hosts, 20))
   const late = world.add('late')
   world.start(late, [nth(hosts, 0).address])

@@ -1,4 +1,7 @@
-/** What a node may hold, by the types of its fields: a run shows only what it happens to reach. */
+/**
+ * Checks statically that every field reachable from a node can be serialized in a snapshot. A
+ * simulation covers only the states that it happens to reach.
+ */
 import { expect, test } from '@jest/globals'
 import ts from 'typescript'
 import { known } from '../../src/base/assert.js'
@@ -14,7 +17,10 @@ const checker = program.getTypeChecker()
 const isOfPrototype = (node: ts.Node): boolean =>
   ts.isMethodDeclaration(node) || ts.isMethodSignature(node) || ts.isAccessor(node)
 
-/** The ways from an exported type to something that no snapshot takes, and the classes on all ways. */
+/**
+ * Walks an exported type. Returns the paths to fields that a snapshot cannot serialize, and all
+ * classes encountered.
+ */
 function reached(root: string, classes: readonly string[]): { odd: string[]; met: Set<string> } {
   const seen = new Set<ts.Type>()
   const odd: string[] = []
@@ -47,15 +53,16 @@ function reached(root: string, classes: readonly string[]): { odd: string[]; met
   return { odd, met }
 }
 
-test('a node holds nothing that its snapshot refuses', () => {
+test('every field type reachable from Node can be serialized', () => {
   const { odd, met } = reached('Node', Object.keys(nodeClasses))
-  // It compares a record, a list of intents and two numbers by identity.
+  // This field holds a record, a list of change requests and two numbers, for comparison by
+  // identity.
   expect(odd).toEqual(['Requests.seen: unknown'])
   // Pages is abstract.
   expect(Object.keys(nodeClasses).filter((name) => !met.has(name))).toEqual(['Pages'])
 })
 
-test('a class that is left out is found', () => {
+test('the check detects a class that is missing from the registry', () => {
   const others = Object.keys(nodeClasses).filter((name) => name !== 'LinkedQueue')
   expect(reached('Node', others).odd).toContainEqual(expect.stringContaining('LinkedQueue'))
 })

@@ -1,6 +1,6 @@
 /**
- * A node is more than it shows: whatever it holds must be in its snapshot. Nodes are exchanged for
- * copies of themselves at random moments of faulty runs, and nobody may notice.
+ * Tests that a snapshot captures all of a node's state. Nodes are replaced by restored snapshots at
+ * random times during a run with faults, and the run must not change.
  */
 import { describe, expect, test } from '@jest/globals'
 import { crc32 } from 'node:zlib'
@@ -18,7 +18,7 @@ const SEEDS = sample([1, 2], [2])
 const SPAN = 90_000
 const EXCHANGES = sample(150, 50)
 
-/** What happened in a run, in order: every message sent, every word told. */
+/** All messages and events of a run, in order. */
 interface Story {
   readonly sent: string[]
   readonly told: string[]
@@ -26,8 +26,9 @@ interface Story {
 }
 
 /**
- * Six nodes on a bad network: one stalls, one crashes and returns, two sides are cut apart, facts
- * change, one leaves. @param exchanging whether nodes are exchanged for their copies
+ * Runs six nodes on a lossy network with a pause, a crash and restart, a partition, a metadata
+ * update and a leave.
+ * @param exchanging whether nodes are replaced by their snapshots
  */
 function play(seed: number, exchanging: boolean): Story {
   const story: Story = { sent: [], told: [], exchanged: 0 }
@@ -76,17 +77,20 @@ function firstDifference(
 }
 
 describe('a node', () => {
-  test.each(SEEDS)('exchanged for its copy now and then goes on the same: seed %i', (seed) => {
-    const plain = play(seed, false)
-    const copied = play(seed, true)
-    expect(copied.exchanged).toBeGreaterThan(EXCHANGES / 2)
-    expect(plain.told.some((line) => line.includes('member.down'))).toBe(true)
-    expect(plain.told.some((line) => line.includes('member.left'))).toBe(true)
-    expect(firstDifference(copied.told, plain.told)).toBeUndefined()
-    expect(firstDifference(copied.sent, plain.sent)).toBeUndefined()
-  })
+  test.each(SEEDS)(
+    'behaves identically if it is repeatedly replaced by its snapshot (seed %i)',
+    (seed) => {
+      const plain = play(seed, false)
+      const copied = play(seed, true)
+      expect(copied.exchanged).toBeGreaterThan(EXCHANGES / 2)
+      expect(plain.told.some((line) => line.includes('member.down'))).toBe(true)
+      expect(plain.told.some((line) => line.includes('member.left'))).toBe(true)
+      expect(firstDifference(copied.told, plain.told)).toBeUndefined()
+      expect(firstDifference(copied.sent, plain.sent)).toBeUndefined()
+    },
+  )
 
-  test('and its copy have the same snapshot', () => {
+  test('restored from a snapshot produces the same snapshot', () => {
     const world = new World({ seed: 4 })
     const [host] = world.boot(4)
     world.run(20_000)
@@ -94,7 +98,7 @@ describe('a node', () => {
     expect(snapshotOf(known(nodeFrom(bytes), 'a copy'))).toEqual(bytes)
   })
 
-  test('is copied while a thousand callers wait for a lock, and the next of them gets it', () => {
+  test('restored with a thousand queued lock requests grants the next one', () => {
     const { world, hosts } = founded(3, { seed: 6 })
     const host = at(hosts, 0)
     const claims = Array.from({ length: 1000 }, (_, i) => ({ claim: i + 1, name: 'a', note: '' }))
@@ -106,7 +110,7 @@ describe('a node', () => {
     expect(tales(world, 'lock.granted').map(({ event }) => event.claim)).toEqual([1, 2])
   })
 
-  test('answers questions the same as its copy', () => {
+  test('restored from a snapshot has the same view and evidence', () => {
     const world = new World({ seed: 5 })
     const hosts = world.boot(3)
     world.run(10_000)
@@ -121,9 +125,9 @@ describe('a node', () => {
   })
 })
 
-test('every class of the floors below the node is among those that a snapshot may contain', () => {
-  // Plans are functions of values: their classes live no longer than a call. What was written of
-  // late, or told to a listener, is remembered by the process, not by a node.
+test('every class in src/gossip and src/cluster is registered for snapshots', () => {
+  // Planner objects live only for the duration of a call. The decode cache and the record of what
+  // listeners were sent belong to the process, not to a node.
   const apart = ['src/cluster/plan/', 'src/gossip/wire/imprints.ts']
   const sources = sourcesUnder('src/gossip', 'src/cluster').filter(
     ({ path }) => !apart.some((each) => path.startsWith(each)),

@@ -1,9 +1,9 @@
-/** Processes that stand still: late for their own deadlines, they blame nobody else for it. */
+/** Tests process pauses: a node that misses its own deadlines must not suspect its peers for it. */
 import { describe, expect, test } from '@jest/globals'
 import { seeds } from '../soak.js'
 import { calledDown, formed, namesOf, nth, tales, viewOf, whole } from './story.js'
 
-test('eight of 32 stop for 8 s and run for 0.5 s: no healthy one is accused (seed 1)', () => {
+test('no healthy node is suspected if 8 of 32 nodes repeatedly pause for 8 s (seed 1)', () => {
   const { world, hosts } = formed(32, { seed: 1 })
   const slow = hosts.slice(3, 11)
   const since = world.now
@@ -19,7 +19,7 @@ test('eight of 32 stop for 8 s and run for 0.5 s: no healthy one is accused (see
   expect(world.until(() => whole(world), 10_000, 500)).toBeDefined()
 })
 
-describe.each(seeds(2, 3, 4))('one that stood still for 5 s (seed %i)', (seed) => {
+describe.each(seeds(2, 3, 4))('a node that pauses for 5 s (seed %i)', (seed) => {
   const { world, hosts } = formed(10, { seed })
   const sleeper = nth(hosts, 6)
   world.stall(sleeper, 5000)
@@ -27,7 +27,7 @@ describe.each(seeds(2, 3, 4))('one that stood still for 5 s (seed %i)', (seed) =
   const woke = world.now
   world.run(8000)
 
-  test('says how long it stood still, and distrusts itself', () => {
+  test('reports the pause and worsens its local health', () => {
     const [stall] = tales(world, 'node.stalled')
     expect(stall?.by).toBe(sleeper.name)
     expect(stall?.event.millis).toBeGreaterThan(3500)
@@ -35,20 +35,20 @@ describe.each(seeds(2, 3, 4))('one that stood still for 5 s (seed %i)', (seed) =
     expect(health?.event.score).toBeGreaterThan(0)
   })
 
-  test('accuses nobody on waking', () => {
+  test('suspects no peer after resuming', () => {
     const accused = tales(world, 'member.suspect', woke).map(({ event }) => event.member.name)
     expect(accused.filter((name) => name !== sleeper.name)).toEqual([])
     expect(calledDown(world, woke).filter((name) => name !== sleeper.name)).toEqual([])
   })
 
-  test('is up again at all, in the same generation', () => {
+  test('is up again on all nodes, with the same generation', () => {
     expect(whole(world)).toBe(true)
     expect(viewOf(world, sleeper).health).toBe(0)
     expect(tales(world, 'self.reborn')).toEqual([])
   })
 })
 
-test('all standing still at once, as when a machine is suspended, accuse nobody (seed 5)', () => {
+test('no node is marked down if all pause together, as in a machine suspend (seed 5)', () => {
   const { world, hosts } = formed(8, { seed: 5 })
   for (const host of hosts) world.stall(host, 60_000)
   world.run(65_000)
@@ -56,7 +56,7 @@ test('all standing still at once, as when a machine is suspended, accuse nobody 
   expect(whole(world)).toBe(true)
 })
 
-test('one that keeps stopping for a second is never called down, nor calls others (seed 6)', () => {
+test('repeated one-second pauses get no node marked down (seed 6)', () => {
   const { world, hosts } = formed(8, { seed: 6 })
   for (let start = 0; start < 20_000; start += 1500) {
     world.after(start, () => world.stall(nth(hosts, 2), 1000))
@@ -66,7 +66,7 @@ test('one that keeps stopping for a second is never called down, nor calls other
   expect(whole(world)).toBe(true)
 })
 
-test('one whose wire is out for three seconds blames nobody for it (seed 8)', () => {
+test('a node isolated for three seconds suspects no peer (seed 8)', () => {
   const { world, hosts } = formed(8, { seed: 8 })
   const alone = nth(hosts, 3)
   world.network.passes = (from, to) => from !== alone && to !== alone
@@ -80,7 +80,7 @@ test('one whose wire is out for three seconds blames nobody for it (seed 8)', ()
   expect(whole(world)).toBe(true)
 })
 
-test('one whose wire stays out calls all others down in the end (seed 9)', () => {
+test('a permanently isolated node eventually marks all peers down (seed 9)', () => {
   const { world, hosts } = formed(5, { seed: 9 })
   const alone = nth(hosts, 3)
   world.network.passes = (from, to) => from !== alone && to !== alone
@@ -88,7 +88,7 @@ test('one whose wire stays out calls all others down in the end (seed 9)', () =>
   expect(whole(world, [alone])).toBe(true)
 })
 
-test('who crashes while another stands still is found dead by that one too (seed 7)', () => {
+test('a node detects a crash that happened during its own pause (seed 7)', () => {
   const { world, hosts } = formed(6, { seed: 7 })
   const [sleeper, victim] = [nth(hosts, 1), nth(hosts, 4)]
   world.stall(sleeper, 4000)
@@ -99,7 +99,7 @@ test('who crashes while another stands still is found dead by that one too (seed
   expect(whole(world)).toBe(true)
 })
 
-test('one that stood still while an answer was on its way does not take its own pause for a round trip (seed 11)', () => {
+test('a pause with an ack in flight does not inflate the round-trip estimate (seed 11)', () => {
   const link = { delay: { kind: 'uniform', from: 40, to: 50 } } as const
   const { world, hosts } = formed(2, { seed: 11, link })
   const [sleeper, victim] = [nth(hosts, 0), nth(hosts, 1)]
@@ -116,7 +116,7 @@ test('one that stood still while an answer was on its way does not take its own 
 })
 
 test.each(seeds(12, 13))(
-  'one that stood still for 30 s and then loses its power is missed as soon as any other (seed %i)',
+  'a power failure after a 30 s pause is detected within the usual time (seed %i)',
   (seed) => {
     const { world, hosts } = formed(8, { seed })
     const victim = nth(hosts, 2)
@@ -130,7 +130,7 @@ test.each(seeds(12, 13))(
   },
 )
 
-test('one that stood still just before a verdict listens for a second first (seed 1)', () => {
+test('a node that paused just before a suspicion expired waits another second (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1, settings: { crashWait: 0 } })
   world.crash(nth(hosts, 1))
   world.until(() => tales(world, 'member.suspect').length > 0, 10_000, 10)
@@ -141,7 +141,7 @@ test('one that stood still just before a verdict listens for a second first (see
   expect(Math.round(nth(verdict, 0).at - nth(woke, 0).at)).toBeGreaterThanOrEqual(1000)
 })
 
-test('a node that has no other member is well after a stall: no answer could ever heal it (seed 1)', () => {
+test('a node without peers keeps a health score of 0 after a pause, since no ack could restore it (seed 1)', () => {
   const { world, hosts } = formed(2, { seed: 1 })
   const [stays, goes] = [nth(hosts, 0), nth(hosts, 1)]
   const scoreAfterStall = (): number => {

@@ -1,4 +1,4 @@
-/** The simulator's store in another process does as docs/own-data.md wants it. */
+/** Tests that the simulated external store follows the protocol in docs/own-data.md. */
 import { expect, test } from '@jest/globals'
 import { StoreProcess } from '../../simulations/data/store-process.js'
 import { StoreRing } from '../../simulations/data/store-ring.js'
@@ -12,7 +12,7 @@ import { token } from '../ring/arbitrary.js'
 const RANGES = 40
 const MINUTE = 60_000
 
-test('a slow store copies a movement to the end though it breaks off again and again', () => {
+test('a slow external store finishes streaming despite repeated interruptions', () => {
   const schedule = new Schedule()
   let now = 0
   let breaks = 0

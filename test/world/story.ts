@@ -1,4 +1,7 @@
-/** Words for the stories of the virtual network: who sees whom how, and who said what. */
+/**
+ * Helpers for gossip tests in the simulated cluster: form a cluster, and inspect views, events and
+ * counters.
+ */
 import { known } from '../../src/base/assert.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
@@ -8,7 +11,7 @@ import { World, type WorldOptions } from '../../simulations/world.js'
 export type Kind = NodeEvent['kind']
 export type EventOf<K extends Kind> = Extract<NodeEvent, { kind: K }>
 
-/** One event of a kind, with the time and the host that told it. */
+/** An event with its time and the name of the host that emitted it. */
 export interface Tale<K extends Kind> {
   readonly at: number
   readonly by: string
@@ -20,7 +23,7 @@ export interface Formed {
   readonly hosts: readonly VirtualHost[]
 }
 
-/** A cluster that has formed and been at rest for a while. */
+/** Starts `count` nodes, waits until their views converge, and then lets the cluster idle. */
 export function formed(count: number, options: WorldOptions, rest = 5000): Formed {
   const world = new World(options)
   const hosts = world.boot(count)
@@ -38,18 +41,21 @@ export function memberOf(world: World, by: VirtualHost, hostId: string): MemberV
   return viewOf(world, by).members.find((member) => member.hostId === hostId)
 }
 
-/** How one host sees another: up, suspect, down, left, removed, replaced or unknown. */
+/**
+ * Returns a host's state in another host's view: up, suspect, down, left, removed, replaced or
+ * unknown.
+ */
 export function seen(world: World, by: VirtualHost, of: VirtualHost): string {
   const member = memberOf(world, by, of.hostId)
   return member === undefined ? 'unknown' : (member.gone ?? member.liveness)
 }
 
-/** How each of the others sees it. */
+/** Returns a host's state in the view of each of the given hosts, excluding itself. */
 export function seenBy(world: World, by: readonly VirtualHost[], of: VirtualHost): string[] {
   return by.filter((host) => host !== of).map((host) => seen(world, host, of))
 }
 
-/** Each of these sees exactly these as up, and all hold the same table. */
+/** Returns whether the hosts have equal table digests and each sees exactly these hosts as up. */
 export function whole(world: World, hosts: readonly VirtualHost[] = world.live): boolean {
   const expected = hosts.map((host) => host.hostId).sort()
   const first = hosts[0]
@@ -66,7 +72,7 @@ export function digests(world: World, hosts: readonly VirtualHost[] = world.live
   return [...new Set(hosts.map((host) => viewOf(world, host).digest))]
 }
 
-/** What was told of one kind, since a time. */
+/** Returns the events of one kind that any host emitted at or after `since`. */
 export function tales<K extends Kind>(world: World, kind: K, since = 0): Tale<K>[] {
   return world.told.flatMap(({ at, by, event }) =>
     at >= since && isOf(event, kind) ? [{ at, by, event }] : [],
@@ -77,7 +83,7 @@ function isOf<K extends Kind>(event: NodeEvent, kind: K): event is EventOf<K> {
   return event.kind === kind
 }
 
-/** Names of those called down since a time, each once, in order. */
+/** Returns the sorted, distinct names of the members marked down at or after `since`. */
 export function calledDown(world: World, since = 0): string[] {
   const names = tales(world, 'member.down', since).map(({ event }) => event.member.name)
   return [...new Set(names)].sort()
@@ -87,7 +93,10 @@ export function namesOf(hosts: readonly VirtualHost[]): string[] {
   return hosts.map((host) => host.name).sort()
 }
 
-/** When the last of the witnesses called the last victim down; undefined when one did not. */
+/**
+ * Returns the time from `since` until every observer had marked every victim down, or undefined if
+ * any has not.
+ */
 export function lastToKnow(
   world: World,
   victims: readonly VirtualHost[],
@@ -108,7 +117,7 @@ export function lastToKnow(
   return last - since
 }
 
-/** The counters of one host, 0 where nothing was counted. */
+/** Returns 0 if the counter was never incremented. */
 export function counter(world: World, host: VirtualHost, name: string): number {
   return viewOf(world, host).counters[name] ?? 0
 }
@@ -117,7 +126,7 @@ export function counted(world: World, name: string, hosts = world.live): number 
   return hosts.reduce((sum, host) => sum + counter(world, host, name), 0)
 }
 
-/** One of a list, which the story knows to be there. */
+/** Returns a list element, and throws if it is missing. */
 export function nth<T>(list: readonly T[], index: number): T {
   return known(list[index], `element ${index}`)
 }

@@ -1,4 +1,4 @@
-/** Strangers at second hand: probed, not believed. */
+/** Tests that a member known only from gossip is added only after it answers a ping. */
 import { expect, test } from '@jest/globals'
 import { identityOf, tagOf, type Identity, type Tag } from '../../src/gossip/identity.js'
 import type { MemberState } from '../../src/gossip/precedence.js'
@@ -24,7 +24,7 @@ function stranger(address: string, generation: number): Identity {
   })
 }
 
-/** One member tells another of somebody. */
+/** Delivers a rumor about `identity` to the first host, as if the second had sent it. */
 function introduce(
   world: World,
   [to, by]: readonly [VirtualHost, VirtualHost],
@@ -39,25 +39,28 @@ function introduce(
 test.each([
   ['alive', 1],
   ['suspect', 2],
-] as const)('a dead stranger said to be %s never becomes a member (seed %i)', (state, seed) => {
-  const { world, hosts } = formed(4, { seed })
-  const [host, teller] = [nth(hosts, 0), nth(hosts, 1)]
-  const before = digests(world)
-  let pings = 0
-  world.network.onSent = ({ to }) => {
-    if (to === '10.77.0.1:7946') pings++
-  }
-  introduce(world, [host, teller], stranger('10.77.0.1:7946', 1_700_000_000), state)
-  world.run(30_000)
-  expect(digests(world)).toEqual(before)
-  expect(tales(world, 'member.up').filter(({ event }) => event.member.name === 'stranger')).toEqual(
-    [],
-  )
-  expect(pings).toBeGreaterThan(0)
-  expect(pings).toBeLessThanOrEqual(8)
-})
+] as const)(
+  'a nonexistent node rumored to be %s never becomes a member (seed %i)',
+  (state, seed) => {
+    const { world, hosts } = formed(4, { seed })
+    const [host, teller] = [nth(hosts, 0), nth(hosts, 1)]
+    const before = digests(world)
+    let pings = 0
+    world.network.onSent = ({ to }) => {
+      if (to === '10.77.0.1:7946') pings++
+    }
+    introduce(world, [host, teller], stranger('10.77.0.1:7946', 1_700_000_000), state)
+    world.run(30_000)
+    expect(digests(world)).toEqual(before)
+    expect(
+      tales(world, 'member.up').filter(({ event }) => event.member.name === 'stranger'),
+    ).toEqual([])
+    expect(pings).toBeGreaterThan(0)
+    expect(pings).toBeLessThanOrEqual(8)
+  },
+)
 
-test('a living stranger is met after its own answer, and then by all (seed 3)', () => {
+test('a rumored live node becomes a member only after it responds (seed 3)', () => {
   const { world, hosts } = formed(4, { seed: 3 })
   const lone = world.add('lone')
   world.start(lone)
@@ -78,7 +81,7 @@ test('a living stranger is met after its own answer, and then by all (seed 3)', 
   expect(world.until(() => whole(world), 3000)).toBeDefined()
 })
 
-test('a generation of a member that nobody issued is not believed (seed 4)', () => {
+test('a rumor of a generation that the member never started is ignored (seed 4)', () => {
   const { world, hosts } = formed(4, { seed: 4 })
   const [host, teller, victim] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
   const before = digests(world)
@@ -95,7 +98,7 @@ test('a generation of a member that nobody issued is not believed (seed 4)', () 
   expect(tales(world, 'member.down')).toEqual([])
 })
 
-test('a generation beyond every clock is junk (seed 5)', () => {
+test('a generation far in the future is counted as malformed (seed 5)', () => {
   const { world, hosts } = formed(3, { seed: 5 })
   const [host, teller] = [nth(hosts, 0), nth(hosts, 1)]
   const before = digests(world)
@@ -105,7 +108,7 @@ test('a generation beyond every clock is junk (seed 5)', () => {
   expect(viewOf(world, host).counters['junk.generation']).toBe(1)
 })
 
-test('strangers heard of while too many pings are under way are met later (seed 7)', () => {
+test('verification of new members resumes after the pending ping table was full (seed 7)', () => {
   const { world, hosts } = formed(3, { seed: 7 })
   const [host, teller] = [nth(hosts, 0), nth(hosts, 1)]
   const sender = tagAt(world, host, teller)
@@ -129,7 +132,7 @@ test('strangers heard of while too many pings are under way are met later (seed 
   expect(world.until(() => whole(world), 5000)).toBeDefined()
 })
 
-test('a flood of strangers is bounded in pings, and ends (seed 6)', () => {
+test('rumors of 500 nonexistent nodes cause a bounded number of pings (seed 6)', () => {
   const { world, hosts } = formed(3, { seed: 6 })
   const [host, teller] = [nth(hosts, 0), nth(hosts, 1)]
   let pings = 0

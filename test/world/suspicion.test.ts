@@ -1,4 +1,6 @@
-/** Suspicion: who is accused may refute, and how long that may take depends on who accuses. */
+/**
+ * Tests suspicion in a simulated cluster: refutation, and how confirmations shorten the timeout.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { tagOf, type Tag } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -7,7 +9,7 @@ import { seeds } from '../soak.js'
 import { letter } from './letters.js'
 import { digests, formed, memberOf, nth, seenBy, tales, viewOf, whole } from './story.js'
 
-describe.each(seeds(1, 2, 3))('a member that stood still for 1.8 s (seed %i)', (seed) => {
+describe.each(seeds(1, 2, 3))('a member that pauses for 1.8 s (seed %i)', (seed) => {
   const { world, hosts } = formed(12, { seed })
   const sleeper = nth(hosts, 4)
   const since = world.now
@@ -16,13 +18,13 @@ describe.each(seeds(1, 2, 3))('a member that stood still for 1.8 s (seed %i)', (
   const own = memberOf(world, sleeper, sleeper.hostId)
   world.run(4000)
 
-  test('is suspected, by more than one', () => {
+  test('is suspected by several nodes', () => {
     const suspicions = tales(world, 'member.suspect', since)
     expect(suspicions.length).toBeGreaterThan(1)
     expect(new Set(suspicions.map(({ event }) => event.member.name))).toEqual(new Set(['n5']))
   })
 
-  test('learns it from the first ping that it reads on waking, and refutes', () => {
+  test('refutes the suspicion immediately after resuming', () => {
     expect(own?.incarnation).toBe(1)
     const refuted = tales(world, 'member.refuted', since)
     expect(refuted.map(({ event }) => [event.member.name, event.incarnation])).toEqual(
@@ -31,14 +33,14 @@ describe.each(seeds(1, 2, 3))('a member that stood still for 1.8 s (seed %i)', (
     expect(refuted).toHaveLength(tales(world, 'member.suspect', since).length)
   })
 
-  test('is never called down, and all agree again', () => {
+  test('is never marked down, and views converge again', () => {
     expect(tales(world, 'member.down', since)).toEqual([])
     expect(seenBy(world, hosts, sleeper)).toEqual(Array.from({ length: 11 }, () => 'up'))
     expect(digests(world)).toHaveLength(1)
   })
 })
 
-test('the accused hears of it by a ping although its own packets are lost (seed 4)', () => {
+test('a node whose outgoing packets are lost learns of its suspicion from incoming pings (seed 4)', () => {
   const { world, hosts } = formed(8, { seed: 4 })
   const mute = nth(hosts, 3)
   world.network.passes = (from) => from !== mute
@@ -50,10 +52,13 @@ test('the accused hears of it by a ping although its own packets are lost (seed 
   expect(whole(world)).toBe(true)
 })
 
-/** Nobody probes here by himself, so that only what is injected accuses. */
+/** Effectively disables probing, so that only injected messages cause suspicions. */
 const quiet = { probePeriod: 60_000, edges: 0, healthMax: 0 }
 
-/** Six agents of which the third crashed; gives a way to accuse it at the first. */
+/**
+ * Forms six nodes and crashes the third. The returned function delivers a suspicion of it,
+ * confirmed by the given hosts, to the first node.
+ */
 function accusable(seed: number): {
   world: World
   hosts: readonly VirtualHost[]
@@ -82,7 +87,7 @@ test.each([
   [2, 3983, 6],
   [3, 1400, 7],
 ])(
-  'a suspicion by %i of six lasts %i ms, however often repeated (seed %i)',
+  'a suspicion held by %i of six nodes lasts %i ms, however often it is repeated (seed %i)',
   (count, span, seed) => {
     const { world, hosts, accuse } = accusable(seed)
     const since = world.now
@@ -96,7 +101,7 @@ test.each([
   },
 )
 
-test('an accuser that comes later shortens what is left (seed 8)', () => {
+test('later confirmations shorten a running suspicion (seed 8)', () => {
   const { world, hosts, accuse } = accusable(8)
   const since = world.now
   accuse(hosts.slice(3, 4))
@@ -108,7 +113,7 @@ test('an accuser that comes later shortens what is left (seed 8)', () => {
   expect(nth(downs, 0).event.by.map(({ name }) => name)).toEqual(['n4', 'n5', 'n6'])
 })
 
-test('an accusation of a living member is refuted before it ripens (seed 9)', () => {
+test('false suspect and down rumors about a live member are refuted in time (seed 9)', () => {
   const { world, hosts } = formed(6, { seed: 9, settings: quiet })
   const [judge, victim, liar] = [nth(hosts, 0), nth(hosts, 2), nth(hosts, 3)]
   const about = tagAt(world, judge, victim)

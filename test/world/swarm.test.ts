@@ -1,13 +1,13 @@
 /**
- * The swarm in one thread: drawn, repeatable, and made small where it fails. That its seeds pass is shown in
- * test/swarm/seeds.test.ts.
+ * Tests scenario generation and shrinking for the swarm (randomized simulation).
+ * test/swarm/seeds.test.ts checks that the generated scenarios pass.
  */
 import { expect, test } from '@jest/globals'
 import { run } from '../../simulations/run.js'
 import { drawScenario } from '../../simulations/swarm/draw.js'
 import { shrink } from '../../simulations/swarm/shrink.js'
 
-test('scenarios drawn from seeds are the same for the same seed, and differ otherwise', () => {
+test('generated scenarios and their outcomes are determined by the seed', () => {
   expect(drawScenario(7)).toEqual(drawScenario(7))
   const seeds = Array.from({ length: 8 }, (_, index) => index + 1)
   expect(new Set(seeds.map((seed) => JSON.stringify(drawScenario(seed)))).size).toBe(8)

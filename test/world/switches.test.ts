@@ -1,4 +1,4 @@
-/** What can be taken out of the protocol for comparison is really out, and only that. */
+/** Tests the settings that disable individual protocol features for comparison with plain SWIM. */
 import { describe, expect, test } from '@jest/globals'
 import { decode } from '../../src/gossip/wire/codec.js'
 import { FRAME_LIMIT } from '../../src/gossip/dissemination/message-sender.js'
@@ -14,13 +14,15 @@ import { calledDown, counted, formed, lastToKnow, nth, tales, whole, type Formed
 type Variant = Partial<GossipSettings>
 
 interface Fallen extends Formed {
-  /** Kinds of what was sent after the crash, with the channel: `ping stream`, `nack datagram`. */
+  /**
+   * Message kinds and transports used after the outage, such as `ping stream` or `nack datagram`.
+   */
   readonly sent: ReadonlySet<string>
   readonly since: number
   readonly took: number | undefined
 }
 
-/** A cluster in which some machines go, and half a minute of what follows. */
+/** Forms a cluster, powers off some machines and runs for another 30 seconds. */
 function fallen(count: number, victims: number, settings: Variant, seed: number): Fallen {
   const { world, hosts } = formed(count, { seed, settings })
   const sent = new Set<string>()
@@ -39,7 +41,7 @@ describe('plain SWIM (seed 1)', () => {
   const swim = fallen(30, 1, plainSwim, 1)
   const ours = fallen(30, 1, {}, 1)
 
-  test('has no nacks, no streams that ask whether somebody lives, no edges', () => {
+  test('uses no nacks, stream pings or phi monitoring', () => {
     expect(ours.sent).toContain('nack datagram')
     expect(ours.sent).toContain('ping stream')
     expect(swim.sent).not.toContain('nack datagram')
@@ -48,7 +50,7 @@ describe('plain SWIM (seed 1)', () => {
     expect(phis(ours.world)).toBeGreaterThan(29)
   })
 
-  test('takes 5 log10 N seconds after the accusation, ours less than half of it', () => {
+  test('takes over 5 log10 N seconds to detect a failure, and the default protocol about half that or less', () => {
     const shortest = 5000 * Math.log10(30)
     expect(swim.took).toBeGreaterThan(shortest + 500)
     expect(swim.took).toBeLessThan(shortest + 5000)
@@ -56,15 +58,18 @@ describe('plain SWIM (seed 1)', () => {
     expect(calledDown(swim.world, swim.since)).toEqual(['n3'])
   })
 
-  test.each(Object.entries(lifeguardParts))('works with the part %s', (_, part) => {
-    const { took, world, since } = fallen(sample(30, 16), 1, { ...plainSwim, ...part }, 2)
-    expect(took).toBeLessThan(15_000)
-    expect(calledDown(world, since)).toEqual(['n3'])
-    expect(whole(world)).toBe(true)
-  })
+  test.each(Object.entries(lifeguardParts))(
+    'still detects a failure with the Lifeguard component %s',
+    (_, part) => {
+      const { took, world, since } = fallen(sample(30, 16), 1, { ...plainSwim, ...part }, 2)
+      expect(took).toBeLessThan(15_000)
+      expect(calledDown(world, since)).toEqual(['n3'])
+      expect(whole(world)).toBe(true)
+    },
+  )
 })
 
-/** How many members are watched by phi, over all who live. */
+/** Counts the peers monitored by phi, summed over all live nodes. */
 function phis(world: World): number {
   return world.live.reduce((sum, host) => {
     const { members } = known(host.node, 'running node').view(world.now)
@@ -72,7 +77,7 @@ function phis(world: World): number {
   }, 0)
 }
 
-/** Details of how suspicions of one that stood still for a while were cleared. */
+/** Pauses a node for two seconds and returns the evidence for how its suspicions were cleared. */
 function acquittals(settings: Variant, seed: number): string[] {
   const { world, hosts } = formed(20, { seed, settings })
   const sleeper = nth(hosts, 5)
@@ -87,7 +92,7 @@ function refutals(by: VirtualHost, of: VirtualHost): string[] {
   return evidence.filter(({ kind }) => kind === 'refuted').map(({ detail }) => detail)
 }
 
-test('without phi as an accuser a wide area waits for its patient probes', () => {
+test('without phiAccuses, failure detection on the wan profile is slower', () => {
   const took = (settings: Variant): number => {
     let sum = 0
     for (let seed = 1; seed <= sample(8, 4); seed++) {
@@ -106,13 +111,13 @@ test('without phi as an accuser a wide area waits for its patient probes', () =>
   expect(took({ phiAccuses: false })).toBeGreaterThan(1.04 * took({}))
 })
 
-test('without proof of life nobody is cleared by speaking for itself, only by rumors', () => {
+test("without lifeProof, only rumors clear a suspicion, not the suspect's own messages", () => {
   const spoken = (detail: string): boolean => detail.startsWith('spoke')
   expect(acquittals({}, 3).some(spoken)).toBe(true)
   expect(acquittals({ lifeProof: false }, 3).some(spoken)).toBe(false)
 })
 
-test('without a second chance one failed probe accuses, even by those that distrust themselves', () => {
+test('without secondChance, fewer failed probes are needed per suspicion', () => {
   const failures = (settings: Variant): number => {
     const { world } = fallen(20, 12, settings, 4)
     return counted(world, 'probes.failed') / tales(world, 'member.suspect').length

@@ -1,4 +1,7 @@
-/** The memory of who left: kept until it is old and all have it, and it brings nobody back. */
+/**
+ * Tests tombstones of departed members. A tombstone is kept until it is older than `tombstoneFloor`
+ * and every member has it, and dropping it never resurrects the member.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { known } from '../../src/base/assert.js'
 import { keys, numberBytes } from '../../src/gossip/table/durable.js'
@@ -10,32 +13,35 @@ import { counted, digests, formed, nth, seenBy, tales, viewOf, whole } from './s
 const FLOOR = 20_000
 const settings = { tombstoneFloor: FLOOR }
 
-describe.each(seeds(1, 2))('one of five left (seed %i)', (seed) => {
-  const { world, hosts } = formed(5, { seed, settings })
-  const leaver = nth(hosts, 3)
-  world.tell(leaver, { kind: 'leave' })
-  world.run(FLOOR - 1000)
-  const before = seenBy(world, world.live, leaver)
-  world.run(3000)
+describe.each(seeds(1, 2))(
+  'the tombstone of a node that left a cluster of five (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(5, { seed, settings })
+    const leaver = nth(hosts, 3)
+    world.tell(leaver, { kind: 'leave' })
+    world.run(FLOOR - 1000)
+    const before = seenBy(world, world.live, leaver)
+    world.run(3000)
 
-  test('everybody remembers it until the floor', () => {
-    expect(before).toEqual(['left', 'left', 'left', 'left'])
-  })
+    test('is kept by all nodes until tombstoneFloor', () => {
+      expect(before).toEqual(['left', 'left', 'left', 'left'])
+    })
 
-  test('everybody forgets it after the floor, and all agree', () => {
-    expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
-    expect(counted(world, 'tombstones.dropped')).toBe(4)
-    expect(digests(world)).toHaveLength(1)
-  })
+    test('is dropped by all nodes after tombstoneFloor', () => {
+      expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+      expect(counted(world, 'tombstones.dropped')).toBe(4)
+      expect(digests(world)).toHaveLength(1)
+    })
 
-  test('nothing of it is left on the disks', () => {
-    for (const host of world.live) {
-      expect([...host.disk.keys()].filter((key) => key.includes(leaver.hostId))).toEqual([])
-    }
-  })
-})
+    test('is deleted from every disk', () => {
+      for (const host of world.live) {
+        expect([...host.disk.keys()].filter((key) => key.includes(leaver.hostId))).toEqual([])
+      }
+    })
+  },
+)
 
-test('a member that is down blocks it until it is removed (seed 3)', () => {
+test('a down member blocks tombstone collection until it is removed (seed 3)', () => {
   const { world, hosts } = formed(5, { seed: 3, settings })
   const [victim, leaver] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(victim)
@@ -58,37 +64,40 @@ test('a ban is never forgotten (seed 4)', () => {
   expect(seenBy(world, world.live, victim)).toEqual(['removed', 'removed'])
 })
 
-describe.each(seeds(5, 6))('one out of touch for longer than the floor (seed %i)', (seed) => {
-  const { world, hosts } = formed(5, { seed, settings })
-  const [ignorant, leaver] = [nth(hosts, 1), nth(hosts, 3)]
-  world.crash(ignorant)
-  world.run(8000)
-  world.tell(leaver, { kind: 'leave' })
-  world.run(3 * FLOOR)
-  const since = world.now
-  world.start(ignorant)
-  const young = viewOf(world, ignorant).members.length
-  world.run(10_000)
+describe.each(seeds(5, 6))(
+  'a node that was down for longer than tombstoneFloor (seed %i)',
+  (seed) => {
+    const { world, hosts } = formed(5, { seed, settings })
+    const [ignorant, leaver] = [nth(hosts, 1), nth(hosts, 3)]
+    world.crash(ignorant)
+    world.run(8000)
+    world.tell(leaver, { kind: 'leave' })
+    world.run(3 * FLOOR)
+    const since = world.now
+    world.start(ignorant)
+    const young = viewOf(world, ignorant).members.length
+    world.run(10_000)
 
-  test('keeps only addresses of its stored view, and joins by them', () => {
-    expect(young).toBe(1)
-    expect(whole(world)).toBe(true)
-  })
+    test('uses its persisted view only as a list of addresses to rejoin', () => {
+      expect(young).toBe(1)
+      expect(whole(world)).toBe(true)
+    })
 
-  test('brings back nobody who left while it was away, not even as a row', () => {
-    const ups = tales(world, 'member.up', since).map(({ event }) => event.member.name)
-    expect(ups).not.toContain(leaver.name)
-    expect(tales(world, 'member.down', since)).toEqual([])
-  })
+    test('does not resurrect a member that left meanwhile', () => {
+      const ups = tales(world, 'member.up', since).map(({ event }) => event.member.name)
+      expect(ups).not.toContain(leaver.name)
+      expect(tales(world, 'member.down', since)).toEqual([])
+    })
 
-  test('frees the others to forget the one that left', () => {
-    world.run(FLOOR)
-    expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
-    expect(digests(world)).toHaveLength(1)
-  })
-})
+    test('unblocks tombstone collection on the other nodes', () => {
+      world.run(FLOOR)
+      expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
+      expect(digests(world)).toHaveLength(1)
+    })
+  },
+)
 
-test('all that were off for longer than the floor, and start before their network, are one cluster again (seed 13)', () => {
+test('after an outage longer than tombstoneFloor, nodes that start before the network reconnect (seed 13)', () => {
   const { world, hosts } = formed(8, { seed: 13, settings })
   for (const host of hosts) world.crash(host)
   world.run(FLOOR + 10_000)
@@ -99,7 +108,7 @@ test('all that were off for longer than the floor, and start before their networ
   expect(world.until(() => whole(world), 30_000, 250)).toBeDefined()
 })
 
-test('they are so too if they are started once more before the network is there (seed 14)', () => {
+test('after an outage longer than tombstoneFloor, nodes reconnect even if restarted twice without a network (seed 14)', () => {
   const { world, hosts } = formed(4, { seed: 14, settings })
   for (const host of hosts) world.crash(host)
   world.run(FLOOR + 10_000)
@@ -113,7 +122,7 @@ test('they are so too if they are started once more before the network is there 
   expect(world.until(() => whole(world), 30_000, 250)).toBeDefined()
 })
 
-test('one whose clock was set back does not know how long it was away, and brings back nobody (seed 7)', () => {
+test('a node that restarts with its clock set back does not resurrect a departed member (seed 7)', () => {
   const { world, hosts } = formed(5, { seed: 7, settings })
   const [ignorant, leaver] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(leaver)
@@ -132,7 +141,7 @@ test('one whose clock was set back does not know how long it was away, and bring
   expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
 })
 
-describe('one that starts anew, cut off, after another left (seed 9)', () => {
+describe('a node that missed a leave and restarts in a partition (seed 9)', () => {
   const { world, hosts } = formed(5, { seed: 9, settings })
   const [ignorant, leaver] = [nth(hosts, 1), nth(hosts, 3)]
   world.crash(ignorant)
@@ -144,12 +153,12 @@ describe('one that starts anew, cut off, after another left (seed 9)', () => {
   world.run(FLOOR)
   const kept = seenBy(world, world.live, leaver)
 
-  test('is waited for: it holds for alive who left, and nobody will tell it', () => {
+  test('makes the other nodes keep the tombstone', () => {
     expect(kept).toEqual(['left', 'unknown', 'left', 'left'])
     expect(viewOf(world, ignorant).digest).not.toBe(viewOf(world, nth(hosts, 0)).digest)
   })
 
-  test('asks what became of those it misses, and then all forget', () => {
+  test('learns of the leave after healing, and then all nodes drop the tombstone', () => {
     world.run(FLOOR)
     expect(whole(world)).toBe(true)
     expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'unknown'))
@@ -159,10 +168,13 @@ describe('one that starts anew, cut off, after another left (seed 9)', () => {
   })
 })
 
-describe('the tables of all are equal, though a tombstone past the floor is kept for one that is down', () => {
+describe('digests agree while an expired tombstone is kept for a down member', () => {
   const LONG = 600_000
 
-  /** One is down, another left, and the rest began at times of their own. */
+  /**
+   * Forms six nodes, restarts four at staggered times and crashes one. The remaining node is
+   * returned as `leaver`.
+   */
   function waiting(seed: number) {
     const { world, hosts } = formed(6, { seed, settings: { tombstoneFloor: LONG } })
     const [victim, leaver, ...others] = hosts
@@ -177,7 +189,7 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
     return { world, others, leaver: known(leaver, 'a host') }
   }
 
-  /** For how long tables differ within a span. */
+  /** Runs for `span` milliseconds and returns for how long the table digests differed. */
   function apart(world: World, span: number): number {
     let sum = 0
     for (let past = 0; past < span; past += 500) {
@@ -187,7 +199,7 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
     return sum
   }
 
-  test('when it reaches the floor, and after a restart (seed 15)', () => {
+  test('when the tombstone expires, and after a restart (seed 15)', () => {
     const { world, others, leaver } = waiting(15)
     world.tell(leaver, { kind: 'leave' })
     world.run(LONG - 20_000)
@@ -200,7 +212,7 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
     expect(seenBy(world, world.live, leaver)).toEqual(['left', 'left', 'left', 'left'])
   })
 
-  test('when one stored it by a clock that was behind, and restarts with the right time (seed 17)', () => {
+  test('if a node stored it with a slow clock and restarts with the correct time (seed 17)', () => {
     const { world, others, leaver } = waiting(17)
     const behind = nth(others, 1)
     world.setClock(behind, -2 * LONG)
@@ -214,7 +226,7 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
     expect(apart(world, 10_000)).toBe(0)
   })
 
-  test('when one hears of it only after a long partition (seed 16)', () => {
+  test('if a node learns of it only after a long partition (seed 16)', () => {
     const { world, others, leaver } = waiting(16)
     const cut = nth(others, 1)
     world.network.passes = (from, to) => (from === cut) === (to === cut)
@@ -227,7 +239,7 @@ describe('the tables of all are equal, though a tombstone past the floor is kept
   })
 })
 
-test('what was stored too long ago is not news to the start after the next (seed 10)', () => {
+test('a restart deletes persisted members that are older than tombstoneFloor (seed 10)', () => {
   const { world, hosts } = formed(4, { seed: 10, settings })
   const ignorant = nth(hosts, 1)
   world.crash(ignorant)
@@ -239,7 +251,7 @@ test('what was stored too long ago is not news to the start after the next (seed
   expect(known).toEqual([])
 })
 
-test('who left may come back as a new generation after all forgot it (seed 7)', () => {
+test('a node can rejoin after its tombstone was dropped (seed 7)', () => {
   const { world, hosts } = formed(4, { seed: 7, settings })
   const leaver = nth(hosts, 3)
   world.tell(leaver, { kind: 'leave' })
@@ -248,7 +260,7 @@ test('who left may come back as a new generation after all forgot it (seed 7)', 
   expect(world.until(() => whole(world), 3000)).toBeDefined()
 })
 
-test('a place in the table that became free serves another host (seed 8)', () => {
+test("a dropped tombstone's table slot is reused for a new node (seed 8)", () => {
   const { world, hosts } = formed(4, { seed: 8, settings })
   world.tell(nth(hosts, 3), { kind: 'leave' })
   world.run(FLOOR + 3000)
@@ -260,7 +272,7 @@ test('a place in the table that became free serves another host (seed 8)', () =>
   expect(viewOf(world, next).members).toHaveLength(4)
 })
 
-test('two newcomers take the last place at different members, and it is dropped all the same (seed 1)', () => {
+test('tombstones are dropped even if two new nodes took the last slot on different members (seed 1)', () => {
   const { world, hosts } = formed(5, { seed: 1, settings: { ...settings, membersMax: 6 } })
   for (const leaver of hosts.slice(3)) world.tell(leaver, { kind: 'leave' })
   world.run(2000)
@@ -277,7 +289,7 @@ test('two newcomers take the last place at different members, and it is dropped 
   expect(whole(world)).toBe(true)
 })
 
-test('who left is not told of again when one holds its tombstone for longer than the others (seed 1)', () => {
+test('member.left is not repeated if one node keeps the tombstone longer than the others (seed 1)', () => {
   const { world, hosts } = formed(4, { seed: 1, settings: { tombstoneFloor: 30_000 } })
   world.stall(nth(hosts, 1), 5000)
   world.tell(nth(hosts, 3), { kind: 'leave' })

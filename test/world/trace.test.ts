@@ -1,4 +1,4 @@
-/** One seed, one run: the hash of all that happened is the same on any machine. */
+/** Tests that the simulator is deterministic: a seed gives the same trace hash on any machine. */
 import { expect, test } from '@jest/globals'
 import type { Channel, Effect, Machine } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -6,7 +6,10 @@ import { inflict } from '../../simulations/fault.js'
 import { Kernel } from '../../simulations/kernel.js'
 import { World } from '../../simulations/world.js'
 
-/** Ten agents through ten seconds of trouble, on links of every kind of delay. */
+/**
+ * Runs ten nodes for ten seconds with faults and several delay distributions, and returns the trace
+ * hash.
+ */
 function troubled(seed: number): string {
   const world = new World({
     seed,
@@ -38,7 +41,7 @@ interface Count {
   readonly count: number
 }
 
-/** Passes a number on, one larger: a machine of twenty lines. */
+/** A minimal state machine that sends a message to a random host shortly after receiving one. */
 class Relay implements Machine<number, Count> {
   wakeAt = Infinity
   private readonly random: Random
@@ -70,8 +73,8 @@ class Relay implements Machine<number, Count> {
   }
 }
 
-/** It holds on any machine: nothing but integers and exact arithmetic went into it. */
-test('a machine of any kind can live in such a world, and its trace is known', () => {
+/** The hash is portable because it depends only on integers and exact arithmetic. */
+test('the kernel runs a custom state machine and produces a fixed trace hash', () => {
   const kernel = new Kernel<Relay, number, Count>({
     seed: 1,
     birth: (_, __, random) => new Relay(random),

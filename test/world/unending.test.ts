@@ -1,6 +1,7 @@
 /**
- * No change of the ring waits for the dead for ever: none begins that would, a removal ends what waits
- * for the removed, and a newcomer that dies while it copies gives way.
+ * Tests that no ring change waits forever for a dead node. A change that needs one does not start,
+ * a removal unblocks movements that wait for it, and a joining node that dies while streaming is
+ * cancelled.
  */
 import { advise } from '../../src/base/advice.js'
 import { describe, expect, test } from '@jest/globals'
@@ -28,10 +29,13 @@ import {
 } from './ring-story.js'
 import { nth, tales } from './story.js'
 
-/** Down for good is seen by then. */
+/** Long enough for a crashed node to be marked down. */
 const SEEN = 8000
 
-/** Programs of a feature level with data beside them, of which nothing is copied before `copy`. */
+/**
+ * Bootstraps a ring with data at the given feature level. Streaming does not finish until `copy` is
+ * called.
+ */
 function keepers(count: number, features: number, copies = 3): Founded {
   const { world, hosts } = founded(count, {
     seed: 1,
@@ -42,7 +46,7 @@ function keepers(count: number, features: number, copies = 3): Founded {
   return { world, hosts }
 }
 
-/** Whoever lives copies what it is asked to, from now on. */
+/** From now on, every live node completes its pending streams every 500 ms. */
 function copy(world: World): void {
   for (const host of world.live)
     for (const { move } of host.node?.ringView().copies ?? [])
@@ -73,11 +77,11 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     test.each<[string, (hosts: readonly VirtualHost[]) => RingChange, string[]]>([
       ['a decommission', (hosts) => leave(nth(hosts, 3)), ['n1', 'n2', 'n3']],
       [
-        'more copies',
+        'a higher replication factor',
         () => ({ kind: 'alter', name: 'shop', replication: network({ dc1: 4 }) }),
         ['n1', 'n2', 'n3', 'n4'],
       ],
-    ])('%s says so and waits, until that is removed', (_, wishOf, left) => {
+    ])('%s reports the blocker and waits until the dead node is removed', (_, wishOf, left) => {
       const { world, hosts } = keepers(5, features)
       copy(world)
       const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
@@ -105,7 +109,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       settle(world, there, (record) => membersIn(record).join() === left.join(), 60_000)
     })
 
-    test('a newcomer comes in at once where it can do without it', () => {
+    test('a join that does not need the dead node proceeds at once', () => {
       const { world, hosts } = keepers(4, features)
       copy(world)
       kill(world, nth(hosts, 3))
@@ -116,7 +120,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     })
   })
 
-  test('no range is given to a node whose disk is an old copy', () => {
+  test('no range is assigned to a node with a stale disk', () => {
     const { world, hosts } = founded(4, { seed: 1, keepsData: true })
     const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
     const old = new Map(n4.disk)
@@ -144,7 +148,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     ['', false],
     [' by an agent that was restarted meanwhile', true],
   ])(
-    'a removal ends the decommission that waits for its node, which is taken up again%s',
+    'removing a dead node rolls back a decommission that waits for it, which is then resubmitted%s',
     (_, restarted) => {
       const { world, hosts } = keepers(5, features)
       const [n1, n2, n4, n5] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3), nth(hosts, 4)]
@@ -176,11 +180,11 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     },
   )
 
-  test('two dead nodes are removed one after the other, whoever is asked', () => {
+  test('two dead nodes are both removed if requested through different agents', () => {
     const { world, hosts } = keepers(7, features)
     copy(world)
     const [n1, n2, n6, n7] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 5), nth(hosts, 6)]
-    // Of no range they have the majority together.
+    // With five replicas, the two dead nodes are not a majority of any range.
     intend(world, n1, { kind: 'alter', name: 'shop', replication: network({ dc1: 5 }) })
     settle(world, hosts, ({ settled }) => settled.length === 2)
     world.crash(n6)
@@ -191,7 +195,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     settle(world, left, ({ members }) => members.length === 5, 60_000)
   })
 
-  describe('a newcomer that dies while it copies', () => {
+  describe('a joining node that dies while streaming', () => {
     function dying(): Founded & { readonly lost: VirtualHost } {
       const { world, hosts } = keepers(3, features)
       const lost = joiner(world, 'n4')
@@ -201,7 +205,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       return { world, hosts, lost }
     }
 
-    test('is removed like any other', () => {
+    test('can be removed, which cancels its join', () => {
       const { world, hosts, lost } = dying()
       copy(world)
       intend(world, nth(hosts, 0), remove(lost))
@@ -211,7 +215,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       settle(world, world.live, (record) => membersIn(record).join() === 'n1,n2,n3,n5')
     })
 
-    test('gives its place to the one that is started to replace it', () => {
+    test('can be replaced by a new node', () => {
       const { world, lost } = dying()
       copy(world)
       const heir = world.add('n5')
@@ -220,7 +224,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
       settle(world, world.live, (record) => membersIn(record).join() === 'n1,n2,n3,n5', 60_000)
     })
 
-    test('gives way after ten minutes to those who wait for its ranges, and not before', () => {
+    test('is cancelled after ten minutes, and no sooner, if another join is waiting', () => {
       const { world } = dying()
       copy(world)
       joiner(world, 'n5')
@@ -230,7 +234,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
     })
   })
 
-  test('a replacement that dies while it copies gives way to the next', () => {
+  test('a replacement that dies while streaming can itself be replaced', () => {
     const { world, hosts } = keepers(4, features)
     kill(world, nth(hosts, 3))
     const [lost, heir] = [world.add('n5'), world.add('n6')]
@@ -246,7 +250,10 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
   })
 })
 
-/** One that died when its copies were read already, before its disk could take the record. */
+/**
+ * Crashes a joining node as the movement reaches the `read-new` stage, before that node has
+ * persisted the record.
+ */
 function dyingWhileRead(copies: number): Founded & { readonly lost: VirtualHost } {
   const { world, hosts } = keepers(1, 3, copies)
   const lost = joiner(world, 'n2')
@@ -258,13 +265,13 @@ function dyingWhileRead(copies: number): Founded & { readonly lost: VirtualHost 
   return { world, hosts, lost }
 }
 
-test('a newcomer that dies when its copies are read already is passed over on the way back', () => {
+test('a join is rolled back without the joining node if it dies in the read-new stage', () => {
   const { world, hosts, lost } = dyingWhileRead(2)
   intend(world, nth(hosts, 0), remove(lost))
   settle(world, hosts, (record) => membersIn(record).join() === 'n1')
 })
 
-describe('of ranges that it alone is read from a newcomer is not passed over', () => {
+describe('a rollback waits for a dead joining node that is the only read replica of a range', () => {
   function goingBack(): Founded & { readonly lost: VirtualHost } {
     const { world, hosts, lost } = dyingWhileRead(1)
     const n1 = nth(hosts, 0)
@@ -280,13 +287,13 @@ describe('of ranges that it alone is read from a newcomer is not passed over', (
     return { world, hosts, lost }
   }
 
-  test('before it is back', () => {
+  test('until that node restarts', () => {
     const { world, hosts, lost } = goingBack()
     world.start(lost, world.seedsOf(lost))
     settle(world, hosts, (record) => membersIn(record).join() === 'n1')
   })
 
-  test('unless somebody accepts what comes of it', () => {
+  test('unless the operator accepts data loss', () => {
     const { world, hosts, lost } = goingBack()
     intend(world, nth(hosts, 0), { ...remove(lost), loseData: true } as RingChange)
     settle(world, hosts, (record) => membersIn(record).join() === 'n1')
@@ -307,7 +314,7 @@ function untilRead(world: World): void {
   expect(world.until(isRead, 20_000, 1)).toBeDefined()
 }
 
-test('a movement goes back without an old replica that is given up', () => {
+test('a rollback proceeds without a dead old replica once data loss is accepted', () => {
   const { world, hosts } = keepers(5, 4, 2)
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   copy(world)
@@ -323,7 +330,7 @@ test('a movement goes back without an old replica that is given up', () => {
   settle(world, hosts.slice(2, 4), (record) => membersIn(record).join() === 'n1,n3,n4', 60_000)
 })
 
-describe('a survivor that dies while a recovery copies can be removed', () => {
+describe('a survivor that dies during recovery streaming can be removed', () => {
   function recovering(copies: number): Founded {
     const { world, hosts } = keepers(7, 4, copies)
     world.run(3000)
@@ -342,8 +349,8 @@ describe('a survivor that dies while a recovery copies can be removed', () => {
   }
 
   test.each([
-    ['before it has its copies', 3, false],
-    ['when its copies are read already', 2, true],
+    ['before it has finished streaming', 3, false],
+    ['in the read-new stage', 2, true],
   ])('%s', (_, copies, isRead) => {
     const { world, hosts } = recovering(copies)
     const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
@@ -360,7 +367,7 @@ describe('a survivor that dies while a recovery copies can be removed', () => {
   })
 })
 
-test('a keyspace that would need a node that is being removed is made after the removal', () => {
+test('a keyspace that would use a node being removed is created after the removal', () => {
   const { world, hosts } = keepers(5, 4)
   const [n1, n5] = [nth(hosts, 0), nth(hosts, 4)]
   kill(world, n5)
@@ -372,7 +379,7 @@ test('a keyspace that would need a node that is being removed is made after the 
   settle(world, world.live, (it) => it.members.length === 4 && it.keyspaces.length === 2)
 })
 
-test('a decommission that would freeze the ring waits, until the dead voter is removed', () => {
+test('a decommission that would cost the ring its quorum waits until the dead voter is removed', () => {
   // The record's digest picks the remaining lock voter, which must not be n3. Level 4 fixes it.
   const make = (options: NodeOptions, now: number): Node =>
     new Node({ ...options, features: 4 }, now)
@@ -389,7 +396,7 @@ test('a decommission that would freeze the ring waits, until the dead voter is r
   settle(world, [n1], (record) => membersIn(record).join() === 'n1')
 })
 
-test('of decommissions that are too many beside a dead node, only one waits', () => {
+test('with a dead node, only the decommission that would break the quorum waits', () => {
   const { world, hosts } = founded(5, { seed: 1 })
   const n1 = nth(hosts, 0)
   kill(world, nth(hosts, 4))
@@ -399,7 +406,7 @@ test('of decommissions that are too many beside a dead node, only one waits', ()
   expect(ringOf(n1).holds).toMatchObject([{ missing: [nth(hosts, 4).hostId] }])
 })
 
-test('a change that waited for a dead node and was cancelled is not said to wait', () => {
+test('a cancelled change is no longer reported as waiting for a dead node', () => {
   const { world, hosts } = founded(3, { seed: 1 })
   const n1 = nth(hosts, 0)
   kill(world, nth(hosts, 2))
@@ -411,7 +418,7 @@ test('a change that waited for a dead node and was cancelled is not said to wait
   expect(ringOf(n1).holds).toHaveLength(1)
 })
 
-test('a decommission that was one too many goes on when the one before it is cancelled', () => {
+test('a decommission blocked by the quorum proceeds once the preceding one is cancelled', () => {
   const { world, hosts } = founded(4, { seed: 1 })
   const n1 = nth(hosts, 0)
   kill(world, nth(hosts, 3))
@@ -423,7 +430,7 @@ test('a decommission that was one too many goes on when the one before it is can
   settle(world, [n1], (record) => membersIn(record).join() === 'n1,n2,n4')
 })
 
-test('the decommission of an old copy does not wait with those that it makes possible', () => {
+test('the decommission of a node with a stale disk is not blocked by other waiting decommissions', () => {
   const { world, hosts } = founded(5, { seed: 1 })
   const [n1, n2, n4] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 3)]
   const old = new Map(n4.disk)

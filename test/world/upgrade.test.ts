@@ -1,6 +1,6 @@
 /**
- * Programs are exchanged one node after another: each says what it understands now, the feature
- * level rises once all do, and whoever runs an older program after that stays where it was.
+ * Tests rolling upgrades. Each node advertises its supported feature level, the ring's level can be
+ * raised once all support it, and a node with an older version then stops following the ring.
  */
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
@@ -20,7 +20,7 @@ import { nth, tales, viewOf } from './story.js'
 
 const SEED = 5
 
-/** The level that the program of each understands; bounded by the hosts. */
+/** The feature level that each host's version supports, by host name. */
 const programs = new Map<string, number>()
 const { world, hosts } = founded(3, {
   seed: SEED,
@@ -42,7 +42,7 @@ function understood(): number[] {
   return recordOf(first).members.map(({ features }) => features)
 }
 
-test('each says what it understands once it runs a newer program', () => {
+test('each member advertises its new feature level after an upgrade', () => {
   expect(understood()).toEqual([1, 1, 1])
   for (const host of hosts) {
     exchange(host, 2)
@@ -53,12 +53,12 @@ test('each says what it understands once it runs a newer program', () => {
   expect(hosts.flatMap((host) => ringOf(host).own)).toEqual([])
 })
 
-test('then the level can rise', () => {
+test("the ring's feature level can be raised once all members support it", () => {
   intend(world, first, { kind: 'upgrade', features: 2 })
   settle(world, hosts, ({ features }) => features === 2)
 })
 
-test('a newcomer with an older program stays out, and is told why', () => {
+test('a node with an older version cannot join, and reports why', () => {
   const old = joiner(world, 'n4')
   world.run(20_000)
   expect(epochOf(old)).toBe(0)
@@ -74,7 +74,7 @@ test('a newcomer with an older program stays out, and is told why', () => {
   settle(world, [...hosts, old], (record) => membersIn(record).length === 4)
 })
 
-test('a member whose program became older stays at its record, until it is newer again', () => {
+test('a downgraded member stays at its last supported record until it is upgraded again', () => {
   exchange(second, 3)
   settle(world, hosts, () => understood().includes(3))
   const { epoch } = recordOf(second)

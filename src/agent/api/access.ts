@@ -1,6 +1,6 @@
 /**
- * Who may use the API: those who show a token of the tokens file, which is read again when it
- * changes. Whoever is no longer in it loses open streams too.
+ * API authentication and authorization against the tokens file. The file is reloaded when it
+ * changes, and open streams of revoked tokens are closed.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -19,17 +19,17 @@ import { admits, digestOf, readGrants, type TokenGrant, type Grants } from './gr
 import { errorBody, refuse } from './refusal.js'
 import { HttpAnswer } from './answer.js'
 
-/** The next step for a request without a known token. */
+/** Advice for a request with a missing or unknown token. */
 const WAY = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
   ${command('access new')}.`
 
 /**
- * A file from which tokens vanished is read once more after this: somebody may be writing it. In all a deleted token is
- * taken for less than a second.
+ * If tokens have disappeared from the file, it may be partly written, so it is read again after
+ * this delay. A deleted token still stops working within a second.
  */
 const WRITTEN: Millis = 500
 
-/** The right by which a request is answered: its token, and the role that its route asks for. */
+/** How a request was authorized: its token, and the role that its route requires. */
 interface Visit {
   readonly grant: TokenGrant
   readonly role: Role
@@ -37,7 +37,11 @@ interface Visit {
 
 export type Access = Awaited<ReturnType<typeof openAccess>>
 
-/** @throws {OperatorError} tokens.unreadable, tokens.damaged */
+/**
+ * Loads the tokens file and watches it for changes.
+ *
+ * @throws {OperatorError} tokens.unreadable, tokens.damaged
+ */
 export async function openAccess(path: string, say: (level: LogLevel, text: string) => void) {
   const first = await grantsIn(path)
   if (first.problems.length > 0)
@@ -49,12 +53,12 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
     )
   let { grants } = first
   let findings: Findings | undefined
-  /** The last complaint about the file: each is logged once, though the file is read again and again. */
+  /** The last problem logged, so that repeated reloads do not log it again. */
   let said = ''
-  /** Answers under way, bounded by the connections of the API. */
+  /** Responses in flight, bounded by the API's connection limit. */
   const visits = new Map<ServerResponse, Visit>()
 
-  /** Compares all tokens, also behind the one that fits: the time that it takes tells nothing of them. */
+  /** Compares against every token, even after a match, to avoid a timing side channel. */
   const grantOf = (digest: Uint8Array): TokenGrant | undefined => {
     const [found] = grants.filter((grant) => timingSafeEqual(grant.digest, digest))
     return found
@@ -95,10 +99,13 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
   const watch = new FileWatch([path], () => void look())
 
   return {
-    /** Lets the doctor hear of trouble with the file too, from now on. */
+    /** Starts reporting problems with the file as doctor findings too. */
     begin: (to: Findings): void => void (findings = to),
 
-    /** @returns the name of the token, or why it is refused */
+    /**
+     * Authorizes a request.
+     * @returns the token's name, or an error response
+     */
     admit: (
       request: IncomingMessage,
       response: ServerResponse,
@@ -125,7 +132,7 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
       return grant.name
     },
 
-    /** Whose token a request shows. */
+    /** Returns the grant for the request's bearer token, if the token is known. */
     grantShownBy: (request: IncomingMessage): TokenGrant | undefined => {
       const token = tokenOf(request)
       return token === undefined ? undefined : grantOf(digestOf(token))

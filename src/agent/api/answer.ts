@@ -1,15 +1,15 @@
-/** What a route answers. It goes to the connection as it is, with nothing between the two. */
+/** The response that a route handler returns, and the function that writes it to the connection. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream'
 
 type Headers = Readonly<Record<string, string>>
 
 export class HttpAnswer {
-  /** Of HTTP. */
+  /** HTTP status code. */
   readonly status: number
   /**
-   * Text and bytes as they are, pieces as fast as the client takes them, any other object as JSON; null
-   * for an answer without a body.
+   * Strings and bytes are sent unchanged, async iterables are streamed with backpressure, and other
+   * objects are sent as JSON. Null means no body.
    */
   readonly body: object | string | null
   readonly headers: Headers
@@ -21,20 +21,27 @@ export class HttpAnswer {
   }
 }
 
-/** Stands for an answer that the handler writes to the connection by itself, such as a stream. */
+/** Returned by a handler that writes the response itself, such as an event stream. */
 export const SENT = new HttpAnswer(200)
 
-/** `Keep-Alive` of every answer: how long a client may use its connection again, less than `UNUSED` of the reception. */
+/**
+ * The `Keep-Alive` header of every response: how long a client may reuse an idle connection. Must
+ * be shorter than the server's idle timeout.
+ */
 export const REUSE = 'timeout=5'
-/** The header with the id of a request: the client's own, else a new one. The answer has it, and so has the log. */
+/**
+ * The header with the request ID, which the client supplies or the agent generates. The ID appears
+ * in the response and in the log.
+ */
 export const ID = 'x-request-id'
 
 /**
- * Gives Node all headers at once, in one object that grows. `setHeader` beforehand costs several microseconds
- * a request, and so does an object that is spread from others.
+ * Writes a response. All headers are collected in one object and passed to Node at once, because
+ * `setHeader` and object spreads each cost several microseconds per request.
  *
- * @param id of the request, where it has one
- * @returns for an answer in pieces, a promise that resolves once the last one is sent, or the client has gone
+ * @param id the request ID, if any
+ * @returns for a streamed body, a promise that resolves when the last chunk is sent or the client
+ *   disconnects
  */
 export function send(
   { status, body, headers }: HttpAnswer,
@@ -45,7 +52,7 @@ export function send(
   const head: OutgoingHttpHeaders = { 'keep-alive': REUSE }
   if (id !== undefined) head[ID] = id
   if (body === null) {
-    // Without a length Node would announce a body in pieces (`Transfer-Encoding: chunked`).
+    // Without a length, Node would send `Transfer-Encoding: chunked`.
     if (status !== 204 && method !== 'HEAD') head['content-length'] = 0
     response.writeHead(status, Object.assign(head, headers)).end()
     return undefined
@@ -54,7 +61,7 @@ export function send(
   if (isPieces(body)) {
     response.writeHead(status, Object.assign(head, headers))
     if (method !== 'HEAD')
-      // A client that goes away ends the reading of further pieces.
+      // `pipeline` stops reading chunks if the client disconnects.
       return new Promise((resolve) => void pipeline(body, response, () => resolve()))
     response.end()
     return undefined

@@ -1,22 +1,28 @@
-/** Where a node's API answers, told to all: a command can then act on the node that it names. */
+/**
+ * Each node gossips the address of its API, so that a CLI command can contact the node that it
+ * names.
+ */
 import { joinAddress, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import { readUtf8 } from '../../base/utf8.js'
 import { API_FACT } from '../../client/address.js'
 import type { MemberView } from '../../gossip/view.js'
 
-/** The value of the fact that tells others where this agent's API answers; null where the API is off. */
+/**
+ * Encodes the API address as a metadata value. Returns null if the API does not listen on a TCP
+ * port.
+ */
 export function apiFactBytes(api: Address, address: Address): Uint8Array | null {
   const reached = reachedAt(api, address)
   return reached === undefined ? null : Buffer.from(reached)
 }
 
 /**
- * Where others reach a server of this process.
+ * Returns the address at which other hosts can reach a server in this process.
  *
- * @param listens where it listens; on all addresses of the host, it is reached at the host of `address`
- * @param address where others reach the node
- * @returns undefined where it does not listen at a port
+ * @param listens the server's listen address. A wildcard host is replaced by the host of `address`.
+ * @param address the node's advertised address
+ * @returns undefined if the server does not listen on a TCP port
  */
 export function reachedAt(listens: Address, address: Address): Address | undefined {
   const place = splitAddress(listens)
@@ -26,7 +32,9 @@ export function reachedAt(listens: Address, address: Address): Address | undefin
   return joinAddress(host, place.port)
 }
 
-/** Where the API of a member answers; undefined where it is off, or not known. */
+/**
+ * Returns a member's API address, or undefined if its API is disabled or the address is unknown.
+ */
 export function apiOf({ facts }: Pick<MemberView, 'facts'>): string | undefined {
   const told = facts.find(({ key }) => key === API_FACT)?.value
   return told && readUtf8(told)

@@ -1,4 +1,6 @@
-/** A request as the handler of its route sees it: names, parameters and body as the route declares them. */
+/**
+ * Types of route handlers. Path parameters, query and body are typed from the route's declaration.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type * as v from 'valibot'
 import type { Fixed } from '../../client/known.js'
@@ -9,7 +11,7 @@ import type { HttpAnswer } from './answer.js'
 
 type Query<R extends Route> = Routes[R] extends { readonly query: infer Q } ? keyof Q : never
 
-/** Bytes and long lists are read by the handler itself: see `readBody`. */
+/** The parsed body. Handlers read binary bodies and long lists themselves, with `readBody`. */
 type Body<R extends Route> = Routes[R] extends { readonly body: infer B }
   ? B extends Shape
     ? v.InferOutput<B>
@@ -21,27 +23,36 @@ type Body<R extends Route> = Routes[R] extends { readonly body: infer B }
 export interface Asked<R extends Route = Route> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** The parts of the path that the route names, such as `:node`. */
+  /** Path parameters, such as `:node`. */
   readonly names: Readonly<Record<Named<R>, string>>
   readonly query: Readonly<Partial<Record<Query<R>, string>>>
   readonly body: Body<R>
 }
 
-/** Holds the type of a method, whose parameter TypeScript lets vary: so each handler also is an `AnyHandler`. */
+/**
+ * TypeScript checks method parameters bivariantly, so declaring handlers as methods makes each one
+ * assignable to `AnyHandler`.
+ */
 interface Carrying<Request, Said> {
   out(asked: Request): Said
 }
 
-/** An object is answered as JSON, with the status 200: it has the fields that the route declares. */
+/**
+ * Handles one route. A plain object result is sent as JSON with status 200, and must have the
+ * fields that the route declares.
+ */
 export type Handler<R extends Route> = Carrying<
   Asked<R>,
   HttpAnswer | Fixed<RouteAnswer<R>> | Promise<HttpAnswer>
 >['out']
 
-/** One for each route. */
+/** One handler per route. */
 export type Handlers = { readonly [R in Route]: Handler<R> }
 
-/** A handler of any route, for a caller that has checked the request against what the route declares. */
+/**
+ * A handler for any route. The caller must first validate the request against the route's
+ * declaration.
+ */
 export type AnyHandler = Carrying<
   Pick<Asked, 'request' | 'response'> & {
     readonly names: Readonly<Record<string, string>>

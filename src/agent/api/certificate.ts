@@ -1,6 +1,6 @@
 /**
- * The certificate of the API, for HTTPS. Its files are read again when they change: a tool that renews them
- * need not tell the agent.
+ * The API's TLS certificate. Its files are reloaded when they change, so a renewal tool does not
+ * have to notify the agent.
  */
 import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -30,29 +30,32 @@ interface Pair {
 
 const DAY: Millis = 86_400_000
 /**
- * A warning comes each day from 14 days before the end on, and of a short life only in the last quarter: such
- * certificates are renewed before that.
+ * Expiry warnings are logged daily for the last 14 days. A short-lived certificate is warned about
+ * only in the last quarter of its lifetime, since it is normally renewed before then.
  */
 const SOON: Millis = 14 * DAY
 const LAST_PART = 1 / 4
 const UNMATCHED = 'the private key and the certificate have different key types'
-/** Longest that the handshake of a client may take. */
 const HANDSHAKE: Millis = 5000
 
-/** A certificate that serves an API. */
+/** A loaded certificate that creates HTTPS servers and updates them on renewal. */
 export type Certificate = Awaited<ReturnType<typeof openCertificate>>
 
-/** @throws {OperatorError} certificate.refused */
+/**
+ * Loads the certificate and its key, and watches both files.
+ *
+ * @throws {OperatorError} certificate.refused
+ */
 export async function openCertificate(
   files: CertificateFiles,
   say: (level: LogLevel, text: string) => void,
   now = wallTime,
 ) {
   let pair = await pairIn(files)
-  /** The servers of one API: at most two, for `localhost` has two addresses. */
+  /** The API's servers: at most two, because `localhost` has two addresses. */
   const servers = new Set<Server>()
   let findings: Findings | undefined
-  /** The last complaint about the files, which are read again and again, and the last warning of the end. */
+  /** The last problem and expiry warning logged, so that repeated reloads do not log them again. */
   let [said, ending] = ['', '']
 
   const endOf = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
@@ -106,18 +109,19 @@ export async function openCertificate(
   const watch = new FileWatch([files.apiCert, files.apiKey], () => void look())
 
   return {
-    /** From now on the log and the doctor are told when it ends. */
+    /** Starts reporting expiry and other problems to the log and the doctor. */
     begin: (to: Findings): void => {
       findings = to
-      // No error at the start, for released agents started so.
+      // A mismatch is only reported, not fatal at startup, because released versions start with
+      // such a pair.
       if (!isMatching(pair)) complain(unusable(files, UNMATCHED))
       warnOfEnd()
     },
-    /** When the certificate ends, in epoch milliseconds. */
+    /** The expiry time, in epoch milliseconds. */
     get end() {
       return endOf()
     },
-    /** A server that speaks by it. */
+    /** Creates an HTTPS server that uses this certificate. */
     serve: (): Server => {
       const options = { ...pair, minVersion: 'TLSv1.2', handshakeTimeout: HANDSHAKE } as const
       const server = createServer(options)
@@ -128,7 +132,10 @@ export async function openCertificate(
   }
 }
 
-/** Reads a PEM file. Bytes that are no text go to OpenSSL as they are: it may still find the lines that it needs. */
+/**
+ * Reads a PEM file. If it cannot be decoded as text, the raw bytes are returned, because OpenSSL
+ * may still find the PEM block.
+ */
 async function pemIn(path: string): Promise<Buffer> {
   const bytes = await readFile(path)
   try {
@@ -149,7 +156,8 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
     )
   try {
     const pair = { cert: await pemIn(apiCert), key: await pemIn(apiKey) }
-    // Throws amid a renewal, when the key is new and the certificate is not: they do not belong together yet.
+    // Throws in the middle of a renewal, when the key is already replaced but the certificate is
+    // not.
     createSecureContext(pair)
     return pair
   } catch (error) {
@@ -157,7 +165,10 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
   }
 }
 
-/** OpenSSL compares a key only with a certificate of its own kind: it takes one of RSA beside one of ECDSA. */
+/**
+ * OpenSSL compares a key only with a certificate of the same type, so it would accept an RSA key
+ * with an ECDSA certificate.
+ */
 function isMatching({ cert, key }: Pair): boolean {
   return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
 }

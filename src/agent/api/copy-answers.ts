@@ -1,4 +1,7 @@
-/** What a data plane beside this node has to do, in the shape of the API. */
+/**
+ * Converts the tasks of an external store (streaming, cleanup and repair) to their JSON form in the
+ * API.
+ */
 import type { CopyTask, Droppable, PendingCopy } from '../../cluster/ring-event.js'
 import { nameIn } from '../../cluster/record/record.js'
 import type { Order } from '../../rows/repair/store-replica.js'
@@ -44,7 +47,7 @@ export function orderAnswer(order: Order, sources: ApiSources) {
   return { round: order.round, ...part, replicas: order.replicas.map(peersOf(sources)) }
 }
 
-/** (left, right], as decimal strings. */
+/** Formats the token range (left, right] as decimal strings. */
 function bounds({ left, right }: Range): readonly [string, string] {
   return [formatToken(left), formatToken(right)]
 }

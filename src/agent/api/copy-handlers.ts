@@ -1,11 +1,12 @@
 /**
- * The routes by which a data plane in another process takes part in movements and in repair.
+ * The routes through which an external store takes part in range movements and repair.
  *
- * `GET /v1/moves/events` says what it has to do, as server-sent events: `copy` for each movement to be copied and `over`
- * once it no longer is, `drop` for what may be deleted. The stream tells a state and no history: a store that connects is
- * told all that it has to do now, so it misses nothing, and hears some events again after a break. A store that takes
- * part in repair is told `promise` and `raise` too. These are not repeated: a round of repair that breaks off is begun
- * anew.
+ * `GET /v1/moves/events` sends the store's tasks as server-sent events: `copy` for each movement to
+ * stream, `over` when it no longer needs streaming, and `drop` for ranges that may be deleted. The
+ * stream reflects current state, not history. A store receives all pending tasks when it connects,
+ * so it misses none but may see duplicates after a reconnect. A store that takes part in repair
+ * also receives `promise` and `raise`. Those are not repeated: an interrupted repair round starts
+ * again.
  */
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
@@ -20,13 +21,12 @@ import { Listeners } from './listeners.js'
 import { refuse } from './refusal.js'
 import type { ApiSources } from './sources.js'
 
-/** Longest wait until the agent's disk has what a store says of itself. */
+/** How long to wait for the epoch that a store reports to reach the agent's disk. */
 const STORING: Millis = 5000
-/** Most stores that listen at a time. */
 export const COPY_LISTENERS = 16
-/** Most bytes waiting for one of them: what it is told first may be long. */
+/** Send buffer limit per subscriber. It is large because the initial list of tasks can be long. */
 const UNSENT = 4 * 1024 * 1024
-/** Between two looks whether something is to be told again. */
+/** How often to check whether any task must be sent again. */
 const LOOK: Millis = 5000
 
 export function copyHandlers(sources: ApiSources) {
@@ -50,7 +50,10 @@ export function copyHandlers(sources: ApiSources) {
   return { handlers, close: () => stores.close() }
 }
 
-/** Tells a store until either side ends it. @param repairs it takes part in repair */
+/**
+ * Sends tasks to a store until either side closes the stream.
+ * @param repairs whether the store takes part in repair
+ */
 function listen(
   response: ServerResponse,
   stores: Listeners,
@@ -60,7 +63,6 @@ function listen(
   const moves = new ToldMoves()
   const send = (event: string, data: unknown): void =>
     stores.write(response, `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)
-  /** What has changed since it was told last. */
   const tell = (): void => {
     for (const news of moves.news(sources.ring(), sources.cleaned() ?? 0, monotonic())) {
       if (news.kind === 'copy') send('copy', copyAnswer(news.copy, sources))
@@ -90,7 +92,7 @@ function acknowledge(sources: ApiSources, move: string): HttpAnswer {
       with ${setting('externalData')} or ${setting('kv')} have any.`
     return refuse(404, 'move.unknown', message, next)
   }
-  // The movement would go on without the rows that the agent has yet to copy.
+  // Accepting this would let the movement proceed before the built-in store has streamed its rows.
   if (sources.ownStore === undefined) {
     const message =
       'This agent uses the built-in key-value store, which acknowledges streaming itself.'
@@ -108,7 +110,10 @@ function acknowledge(sources: ApiSources, move: string): HttpAnswer {
   )
 }
 
-/** Notes the epoch by which a store serves. Only once the disk has that may the store go by it, so the answer waits. */
+/**
+ * Records the epoch at which the store serves requests. The response waits until the epoch is on
+ * disk, because the store must not use it earlier.
+ */
 async function serve(sources: ApiSources, epoch: number | null): Promise<HttpAnswer> {
   if (sources.ownStore === undefined) {
     const message = 'This agent has no external data store.'

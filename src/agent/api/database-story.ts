@@ -1,4 +1,7 @@
-/** `GET /v1/databases/NAME`: which PostgreSQL was primary when, with what this agent knows of their hosts. */
+/**
+ * `GET /v1/databases/NAME`: the history of a database's PostgreSQL primaries, with the current
+ * liveness of their hosts.
+ */
 import { grouped } from '../../base/grouped.js'
 import { databaseName, type DatabaseStory } from '../../client/database-answers.js'
 import { nameIn } from '../../cluster/record/record.js'
@@ -27,7 +30,7 @@ function storiesOf(all: readonly PrimaryTerm[], sources: Known): readonly Databa
   })
 }
 
-/** @param name the scope of Patroni, or `NAMESPACE/SCOPE` where several databases have that scope */
+/** @param name the Patroni scope, or `NAMESPACE/SCOPE` if several databases share that scope */
 export async function databaseStory(name: string, sources: ApiSources): Promise<HttpAnswer> {
   const all = await sources.primaries().catch((error: unknown) => {
     const found = findingsOf(sources).find(({ database }) => database === name)

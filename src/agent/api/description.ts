@@ -1,12 +1,12 @@
 /**
- * `GET /v1/openapi.json`: the API as OpenAPI 3.1, of the routes that there are and of the shapes by
- * which requests are checked. Loaded when somebody asks for it.
+ * `GET /v1/openapi.json`: generates an OpenAPI 3.1 document from the route table and its validation
+ * schemas. Imported on first use.
  */
 import { toJsonSchema, toJsonSchemaDefs, type ConversionConfig } from '@valibot/to-json-schema'
 import { whomOf, type Declared, type Other, type Shape } from '../../client/route.js'
 import { named, routes } from '../../client/routes.js'
 
-/** JSON, as a client sends and gets it: before anything is read out of it. */
+/** Uses the schemas' input types, which describe the JSON on the wire before any transformation. */
 const HOW = {
   typeMode: 'input',
   target: 'draft-2020-12',
@@ -95,7 +95,7 @@ function content(bodies: readonly (Shape | Other)[]): object {
     if (!('media' in body)) return ['application/json', { schema: schemaOf(body) }]
     if (body.media === 'application/json' && body.of)
       return [body.media, { schema: schemaOf(body.of) }]
-    // OpenAPI 3.1 has no word for the shape of one event or line of a stream.
+    // OpenAPI 3.1 has no keyword for the schema of a single event or line in a stream.
     const item = body.of && { 'x-item': schemaOf(body.of) }
     return [body.media, { schema: { type: 'string' }, ...item }]
   })
@@ -106,7 +106,7 @@ function schemaOf(shape: Shape) {
   const known = Object.entries(definitions).find(([, each]) => each === shape)
   if (known !== undefined) return { $ref: refTo(known[0]) }
   const schema = toJsonSchema(shape, { ...HOW, definitions })
-  // They are said once for the whole document.
+  // These appear once, at the level of the document.
   delete schema.$schema
   delete schema.$defs
   return schema

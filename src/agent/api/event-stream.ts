@@ -1,6 +1,7 @@
 /**
- * `GET /v1/events`: announcements as server-sent events, each with its number. A client that comes back with
- * Last-Event-ID gets what it missed, after an event `gap` where some of that is no longer kept.
+ * `GET /v1/events`: the agent's events as server-sent events with IDs. A client that reconnects
+ * with Last-Event-ID receives the events that it missed, preceded by a `gap` event if some are no
+ * longer retained.
  */
 import type { ServerResponse } from 'node:http'
 import { flat, type Announcement } from '../events/saying.js'
@@ -9,20 +10,19 @@ import { Listeners } from './listeners.js'
 
 export interface EventFilter {
   readonly lastEventId: string | undefined
-  /** Event names wanted, all when empty; `member.*` stands for every event of members. */
+  /** Event names to send, or empty for all. A trailing `*` matches a prefix, as in `member.*`. */
   readonly types: readonly string[]
 }
 
 export class EventStream extends Listeners {
   private readonly journal: Journal
 
-  /** @param most programs that follow them at a time */
   constructor(journal: Journal, most: number) {
     super(undefined, most)
     this.journal = journal
   }
 
-  /** Answers on `response` until either side ends it. */
+  /** Streams events to `response` until either side closes it. */
   serve(response: ServerResponse, wish: EventFilter): void {
     const unsubscribe = this.journal.subscribe((said) => {
       if (wants(wish, said.event)) this.write(response, eventText(said))
@@ -31,7 +31,8 @@ export class EventStream extends Listeners {
   }
 
   /**
-   * Begins with the number that the stream goes on from: a client that is sent no event resumes there.
+   * The output starts with the current event ID, so that a client can resume even if it has
+   * received no event.
    */
   private missed(wish: EventFilter): string {
     const { missed, gap, at } = this.journal.since(wish.lastEventId)

@@ -1,4 +1,4 @@
-/** `GET /v1/explain/NODE`: why a node is seen as it is, the evidence in order. */
+/** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
 import { toldStep } from '../../base/advice.js'
 import type { Evidence, MemberView } from '../../gossip/view.js'
 import { wallTime } from '../system/clock.js'
@@ -7,7 +7,7 @@ import { findingsOf } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import { HttpAnswer } from './answer.js'
 
-/** What the doctor finds about one node: that it is away, and why others suspect it. */
+/** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const AWAY = /^node\.(down|outside|banned)$/
 const SUSPECTED = /^(member\.unreached|member\.suspected|node\.stalled)$/
 
@@ -23,7 +23,7 @@ export function serveExplanation(called: string, sources: ApiSources) {
       const kind = code.slice(code.indexOf('.') + 1)
       return { time: wallTime(), kind, by: '', phi: null, detail: `${what}. ${next}` }
     })
-  // Those of a node that is down went with it.
+  // Skip services in the state `down`: they are down only because their node is.
   const services = sources.services.known.all
     .filter((each) => each.hostId === hostId && !['up', 'down'].includes(each.state))
     .map(({ id, state, words }) => {
@@ -37,11 +37,14 @@ export function serveExplanation(called: string, sources: ApiSources) {
 }
 
 type Explained = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'liveness'> & {
-  /** null where this agent has not heard of the node since it started. */
+  /** Null if this agent has not seen the node since it started. */
   readonly since: number | null
 }
 
-/** The members of the ring that gossip has not met since this agent started: `/v1/status` lists them as down. */
+/**
+ * Returns the ring members that gossip has not seen since this agent started. `/v1/status` lists
+ * them as down.
+ */
 function unmet(met: readonly MemberView[], sources: ApiSources): Explained[] {
   const known = new Set(met.map(({ hostId }) => hostId))
   const members = sources.record()?.record.members ?? []

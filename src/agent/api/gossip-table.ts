@@ -1,4 +1,4 @@
-/** `GET /v1/gossip`: every member with its numbers and its facts, as text where they are text. */
+/** `GET /v1/gossip`: the gossip state and metadata of every member. */
 import { readRingFact, RING_FACT } from '../../cluster/ring-fact.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { FactView, GossipView, MemberView } from '../../gossip/view.js'
@@ -23,7 +23,7 @@ function gossipMember(member: MemberView) {
   }
 }
 
-/** `text` where the value is printable UTF-8, else `base64`. */
+/** The value is returned as `text` if it is printable UTF-8, otherwise as `base64`. */
 function gossipFact({ key, version, value }: FactView) {
   const text = readUtf8(value)
   const told = { key, version, size: value.length }

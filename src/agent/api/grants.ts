@@ -1,22 +1,23 @@
 /**
- * The lines of a tokens file: `NAME ROLES SHA-256`. A token is 32 random bytes, which nobody can guess from a
- * plain hash, so anybody may read the file. A user who can write it can let in anybody.
+ * The format of the tokens file: one `NAME ROLES SHA-256` per line. A token is 32 random bytes and
+ * cannot be recovered from its hash, so the file may be world-readable. Write access to it amounts
+ * to full API access.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { ROLES, type Role } from '../../client/route.js'
 
-/** One token, as the file has it. */
+/** One entry of the tokens file. */
 export interface TokenGrant {
-  /** Whose it is, for people and the log; several tokens may have one name. */
+  /** The token's owner, as shown in the log. Several tokens may share a name. */
   readonly name: string
   readonly roles: readonly Role[]
-  /** 32 bytes. */
+  /** SHA-256 of the token (32 bytes). */
   readonly digest: Uint8Array
 }
 
 export interface Grants {
   readonly grants: readonly TokenGrant[]
-  /** A sentence for each line that cannot be read: it admits nobody. */
+  /** One message per invalid line. Invalid lines grant no access. */
   readonly problems: readonly string[]
 }
 
@@ -32,7 +33,7 @@ export function readGrants(text: string): Grants {
   }
 }
 
-/** What is wrong with a name or with roles, undefined for nothing. */
+/** Returns an error message if the name or the roles are invalid. */
 export function grantProblem(name: string, roles: string): string | undefined {
   if (!NAME.test(name)) return 'the name must be 1 to 64 characters: letters, digits, _ . @ or -'
   if (rolesIn(roles) === undefined)
@@ -41,15 +42,15 @@ export function grantProblem(name: string, roles: string): string | undefined {
 }
 
 export interface NewGrant {
-  /** To be given to one person or program, and kept nowhere else. */
+  /** The secret. It goes to one person or application and is stored nowhere else. */
   readonly token: string
-  /** For the tokens file of every agent. */
+  /** The line to add to every agent's tokens file. */
   readonly line: string
 }
 
-/** Makes a token. @param name and `roles` have passed `grantProblem` */
+/** Generates a token. The caller must validate the arguments with `grantProblem` first. */
 export function newGrant(name: string, roles: string): NewGrant {
-  // Scanners that look for secrets in repositories know a token by its beginning.
+  // The fixed prefix lets secret scanners recognize a leaked token.
   const token = `murmur_${randomBytes(32).toString('base64url')}`
   return { token, line: `${name} ${roles} ${Buffer.from(digestOf(token)).toString('hex')}` }
 }
@@ -58,7 +59,7 @@ export function digestOf(token: string): Uint8Array {
   return createHash('sha256').update(token).digest()
 }
 
-/** Whether a token lets its holder do what needs a role; any token lets its holder read. */
+/** Whether the token has the role. Every token implicitly has `read`. */
 export function admits({ roles }: TokenGrant, role: Role): boolean {
   return role === 'read' || roles.includes(role)
 }

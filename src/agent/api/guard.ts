@@ -1,7 +1,7 @@
 /**
- * A browser that reaches the API carries any page's requests there. So what a page of another site
- * asks is refused, and so is what came by a name that is not known to be this agent's: a site can
- * let its own name point here (DNS rebinding), but no page can own an IP address.
+ * Protection against CSRF and DNS rebinding. A browser that can reach the API sends requests for
+ * any page, so cross-origin writes are rejected, as are unknown host names. A site can point its
+ * own name at this agent, but cannot claim an IP address, so IP addresses are safe.
  */
 import { isIP } from 'node:net'
 import { isLoopback } from '../../base/address.js'
@@ -14,16 +14,16 @@ export interface RequestHead {
 
 export interface PermittedHosts {
   readonly boundToLoopback: boolean
-  /** Names by which this agent may be asked: those of its host, and --api-hosts. */
+  /** Accepted host names: those of this machine, and --api-hosts. */
   readonly names: readonly string[]
   /**
-   * Programs may use any other name too, unless the API is bound to loopback. Pages may not: a request
-   * with an `Origin` comes from one.
+   * Whether non-browser clients may use any host name, unless the API is bound to loopback. Never
+   * applies to requests with an `Origin` header, which come from web pages.
    */
   readonly anyName: boolean
 }
 
-/** Why a request must not be answered, undefined when it may. */
+/** Returns the reason to reject the request, or undefined if it is allowed. */
 export function suspicious(request: RequestHead, hosts: PermittedHosts): string | undefined {
   const { method, host = '', origin } = request
   const name = nameIn(host)
@@ -31,17 +31,17 @@ export function suspicious(request: RequestHead, hosts: PermittedHosts): string 
   if (hosts.boundToLoopback && !isLoopback(name) && !isOwn)
     return `The Host header ${host || '(none)'} is not allowed, because this API listens on loopback.`
   const isKnown = isIP(name) !== 0 || name === 'localhost' || isOwn
-  // A browser sends no `Origin` with a GET to what it takes for the page's own site, as after a rebinding.
-  // So a request without one counts as a program's only where `anyName` says so.
+  // A browser omits `Origin` from a same-origin GET, which is what a request looks like after DNS
+  // rebinding. A request without `Origin` is therefore trusted only if `anyName` is set.
   if (!isKnown && (origin !== undefined || !hosts.anyName))
     return `The Host header ${host || '(none)'} is not a known name of this agent.`
-  // A browser does not show a page what it reads from another site, so reading is allowed.
+  // Cross-origin reads are allowed, because the browser hides the response from the page.
   const reads = method === 'GET' || method === 'HEAD'
   if (origin === undefined || reads || sameHost(origin, host)) return undefined
   return `Cross-origin requests from ${origin} are not allowed.`
 }
 
-/** The host of a `Host` header without port, brackets and a dot at its end, in small letters. */
+/** Lowercases a `Host` header and strips the port, IPv6 brackets and a trailing dot. */
 function nameIn(host: string): string {
   const [, inner, plain = ''] = /^(?:\[(.*)\]|([^:]*))(?::\d+)?$/.exec(host) ?? []
   return (inner ?? plain).toLowerCase().replace(/\.$/, '')

@@ -1,6 +1,6 @@
 /**
- * What an agent does for each route of `client/routes.ts`. By then the request may be carried out: its
- * token admits to it, and its parameters and its body are as the route declares them.
+ * The handler for each route in `client/routes.ts`. Handlers run after the request has been
+ * authorized and its parameters and body validated.
  */
 import { command, msg, setting } from '../../base/message.js'
 import { sentence } from '../../base/sentence.js'
@@ -51,7 +51,7 @@ export interface ServedRoutes {
   readonly close: () => void
 }
 
-/** @param access undefined where no token is asked for */
+/** @param access undefined if authentication is disabled */
 export function servingOf(sources: ApiSources, access: Access | undefined): ServedRoutes {
   const events = new EventStream(sources.journal, sources.streams)
   const records = new RecordStream(sources.journal, () => sources.ring(), sources.streams)
@@ -64,7 +64,7 @@ export function servingOf(sources: ApiSources, access: Access | undefined): Serv
     'GET /': () => servePage('dashboard'),
     'GET /runbook': () => servePage('runbook'),
     'GET /v1/access': ({ request }) => {
-      // Without a tokens file everybody may do all.
+      // Without a tokens file, every client has all roles.
       const grant = access?.grantShownBy(request)
       return { name: grant?.name ?? null, roles: grant?.roles ?? ROLES }
     },
@@ -76,7 +76,7 @@ export function servingOf(sources: ApiSources, access: Access | undefined): Serv
     'GET /v1/status': ({ query }) => serveStatus(query, sources, countGrave),
     'GET /v1/ring': ({ query }) => serveRing(query, sources),
     'GET /v1/endpoints': ({ query }) => serveEndpoints(query, sources),
-    // Of a large ring these are megabytes, and nearly all of them host ids that come again.
+    // Compressed, because a large ring yields megabytes of mostly repeated host IDs.
     'GET /v1/ranges': ({ query, request }) => packed(serveRanges(query, sources), request),
     'GET /v1/moves': () => movesOf(sources),
     'GET /v1/cluster': () => clusterOf(sources),
@@ -97,7 +97,7 @@ export function servingOf(sources: ApiSources, access: Access | undefined): Serv
       return new HttpAnswer(answer.ready ? 200 : 503, answer)
     },
     'GET /v1/sd': ({ request: { socket } }) => {
-      // A Unix socket has no address, and is of this host.
+      // A Unix socket has no remote address and is always local.
       const from = socket.remoteAddress?.replace(/^::ffff:/, '')
       const isNear = from === undefined || isLoopback(from)
       return scrapeTargets(sources.view(), { isNear, isSecure: 'encrypted' in socket })
@@ -161,7 +161,10 @@ function lastEventId({ headers }: Asked['request']): string | undefined {
   return typeof given === 'string' ? given : undefined
 }
 
-/** A field that asks for a safe stop or a dry run: `{safe:true}`, `--if-safe`, `dry-run=1`, but not `the kernel is unsafe`. */
+/**
+ * Matches a form field that requests a safe stop or a dry run: `{safe:true}`, `--if-safe`,
+ * `dry-run=1`, but not `the kernel is unsafe`.
+ */
 const CONDITION = /^\W*(if.?)?(safe|dry(.?run)?)\W*$|\b(if.?)?(safe|dry(.?run)?)\W*(true|yes|1)\b/i
 
 function stop(
@@ -169,7 +172,9 @@ function stop(
   sources: ApiSources,
   how: 'leave' | 'drain',
 ): HttpAnswer {
-  // The body is read as a form, of which released agents ignored the rest. But a mistyped condition must stop nobody.
+  // The body is parsed as a form, and unknown fields are ignored for backward compatibility. A
+  // misspelled safety condition is rejected, though, so that it does not cause an unconditional
+  // stop.
   const conditions = Object.entries(query).filter((field) => CONDITION.test(field.join('=')))
   const strange = strangeField(Object.fromEntries(conditions), ['safe'])
   if (strange !== undefined) return strange
@@ -189,7 +194,7 @@ function stop(
   return new HttpAnswer(202, { stopping: how, reasons })
 }
 
-/** Has the copies of a keyspace, or of all, compared before their turn. */
+/** Starts repair of one keyspace, or of all, ahead of schedule. */
 async function hasten(name: string | undefined, sources: ApiSources): Promise<HttpAnswer> {
   if (sources.hasten === undefined) {
     const next = msg`Send the request to an agent started with ${setting('kv')} or
@@ -220,7 +225,8 @@ function publish(sources: ApiSources, key: string, value: Uint8Array | null): Ht
     const message = `The metadata key ${key} is reserved for the agent.`
     return refuse(409, 'fact.refused', message, `Use another key, such as tag.${key}.`)
   }
-  // Released agents took these, and as long as the agent has nothing to say under the name, no harm is done.
+  // Allowed for backward compatibility. It is harmless as long as the agent does not publish this
+  // key itself.
   if (OWN_FACTS.has(key))
     sources.log.say(
       'warn',
@@ -233,7 +239,10 @@ function publish(sources: ApiSources, key: string, value: Uint8Array | null): Ht
   return refuse(413, 'fact.refused', refused.reason, next)
 }
 
-/** Changes a setting of the running agent. @param value undefined: the one with which the agent was started */
+/**
+ * Changes a setting of the running agent.
+ * @param value undefined to restore the value from startup
+ */
 function set({ settings }: ApiSources, name: string, value: string | undefined): HttpAnswer {
   const refused = settings.set(name, value)
   return refused === undefined

@@ -1,4 +1,4 @@
-/** `GET /v1/info`: this one agent, what `nodetool info` prints. */
+/** `GET /v1/info`: information about this agent, like `nodetool info`. */
 import { known } from '../../base/assert.js'
 import { loadIn } from '../../cluster/changes/load-fact.js'
 import { bannedIn } from '../../cluster/record/record.js'
@@ -10,7 +10,7 @@ export function infoOf(sources: ApiSources) {
   const view = sources.view()
   const self = known(
     view.members.find((member) => member.self),
-    'oneself among the members',
+    'the local member',
   )
   const { hostId, name, address, dc, rack, generation, incarnation } = self
   const { rss, heapUsed, heapTotal } = process.memoryUsage()

@@ -1,7 +1,7 @@
 /**
- * `/v1/kv`: rows of the reference data plane. One row by PUT, GET and DELETE, many by POST; each
- * answer says the stamp of its row, and a client that hands the latest one it saw to its next write
- * is sure to come after it.
+ * `/v1/kv`: the built-in key-value store. PUT, GET and DELETE access one row, and POST a batch.
+ * Each response includes the row's timestamp. A client that passes the latest timestamp it has seen
+ * to its next write is guaranteed a later one.
  */
 import { say } from '../../base/advice.js'
 import { isUtf8 } from 'node:buffer'
@@ -39,39 +39,39 @@ import type { ApiSources } from './sources.js'
 import type { Kind, Throughput } from './throughput.js'
 import { strangeField } from './understood.js'
 
-/** How a request wants rows read or written. */
+/** The parameters of a read or write request. */
 export interface RowQuery {
   readonly keyspace: string
   readonly level: Level
-  /** Milliseconds that the operation may take. */
   readonly patience: number
-  /** The latest stamp that the client has seen: a write is to come after it. */
+  /** The latest timestamp that the client has seen. A write gets a later one. */
   readonly seen: Moment
-  /** The lock whose holder asks. */
+  /** The lock and fencing token that the client holds. */
   readonly fence?: Fence
-  /** The stamp of an earlier try of the write. */
+  /** For a retry, the timestamp of the earlier attempt. */
   readonly again?: Stamp
 }
 
-/** Milliseconds that an operation may take where its client does not say, and the most that one may ask for. */
 const PATIENCE = 2000
 const PATIENCE_MAX = 30_000
 
-/** Rows of one request that are read at a time. */
+/** Maximum concurrent row reads per batch. */
 export const READ_AHEAD = 16
-/** About the most bytes that the rows read at a time have together: of long rows fewer are read. */
+/**
+ * Approximate limit on the total size of those reads, so that fewer large rows are read at once.
+ */
 export const AHEAD_BYTES = 1024 * 1024
-/** Bytes for which room is made before a row is read and its length is known: most rows are shorter. */
+/** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ROW: number = 64 * 1024
-/** Letters of a long answer that are sent in one piece. */
+/** Chunk size of a streamed response. */
 export const PIECE: number = 64 * 1024
 
-/** Milliseconds after which a space is sent in place of a piece: a client takes an agent for gone after twice as many. */
+/** A space is sent if no chunk is ready within this time. Clients time out after twice as long. */
 const QUIET = 5000
 
-/** Bytes of rows that are written and read for clients at a time. */
+/** Limit on the total size of the rows being read or written for clients. */
 export const ROWS_BYTES = 32 * 1024 * 1024
-/** Bytes of batches that were read and that their clients have not taken yet. */
+/** Limit on the total size of batch results that clients have not consumed yet. */
 export const UNTAKEN_BYTES = 128 * 1024 * 1024
 
 const ROW_TOO_LONG = refuse(
@@ -103,14 +103,14 @@ const BUSY = refuse(
 
 const utf8 = new TextEncoder()
 
-/** Stands for a coordinator that is not known. */
+/** Placeholder for an unknown coordinator in a timestamp. */
 const NO_HOST = '00000000-0000-0000-0000-000000000000'
 
 type Put = Parameters<KeyValue['put']>[0]
 type OfRow = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 
 export function rowHandlers(sources: ApiSources, throughput: Throughput) {
-  // Apart, so that clients who do not read keep nobody out who does something else.
+  // Separate budgets, so that clients that stop reading cannot block other requests.
   const rooms = { work: new Room(ROWS_BYTES, after), untaken: new Room(UNTAKEN_BYTES, after) }
 
   let hasWarned = false
@@ -124,7 +124,7 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
     )
   }
 
-  /** @param answer gives undefined where there is no room in memory */
+  /** @param answer returns undefined if the memory budget is exhausted */
   const asking = async (
     { names, query }: Pick<Asked<'POST /v1/kv/:keyspace'>, 'names' | 'query'>,
     answer: (kv: KeyValue, asked: RowQuery) => Promise<HttpAnswer | undefined>,
@@ -160,7 +160,7 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
         return serveBatch(kv, asked, body, rooms, (kind) => throughput.answered(kind, from), halved)
       })
     },
-    // Room is made for as much as one read takes at the most: each replica may answer with a long row.
+    // Reserve the maximum for one read, because each replica may return a large row.
     'GET /v1/kv/:keyspace/:key/replicas': (given) =>
       asking(given, (kv, asked) =>
         rooms.work.within(AHEAD_BYTES, () => getReplicas(kv, asked, given.names.key)),
@@ -168,9 +168,9 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
   } satisfies Partial<Handlers>
 }
 
-// One row.
+// Single rows.
 
-/** What a request asks of which keyspace, by its query; or why it cannot be read. */
+/** Parses the query parameters, or returns a 400 response. */
 export function readRowQuery(
   keyspace: string,
   query: Readonly<Record<string, string>>,
@@ -223,10 +223,10 @@ export async function putRow(
 }
 
 /**
- * Writes or deletes many rows. Of a key that comes twice only the last is written: under the one stamp of a repeated batch
- * the greater value would win.
+ * Writes or deletes a batch of rows. If a key appears twice, only its last value is written.
+ * Otherwise a retried batch, whose rows share one timestamp, would let the greater value win.
  *
- * @returns an answer for each, in their order
+ * @returns one response per row, in order
  */
 async function putRows(
   kv: KeyValue,
@@ -244,21 +244,21 @@ async function putRows(
   return puts.map(([key, put]) =>
     put instanceof HttpAnswer
       ? put
-      : saidOf(kv, asked, key, known(wrote.get(key), 'the outcome of a write')),
+      : saidOf(kv, asked, key, known(wrote.get(key), 'the result of a write')),
   )
 }
 
-/** JSON can say half a character. UTF-8 cannot, and has U+FFFD in the place of each. */
+/** JSON can represent lone surrogates, but UTF-8 encoding turns each into U+FFFD. */
 const hasHalf = (key: string): boolean => /\p{Cs}/u.test(key)
 
-/** The keys with half a character that would be written over the row of another one of these. */
+/** Returns the keys with lone surrogates whose UTF-8 encoding collides with another of `keys`. */
 function clashesIn(keys: readonly string[]): ReadonlySet<string> {
   if (!keys.some(hasHalf)) return new Set()
   const alike = grouped([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
   return new Set([...alike.values()].flatMap((all) => (all.length > 1 ? all.filter(hasHalf) : [])))
 }
 
-/** The write of one row, or why it is refused. */
+/** Builds the write request for one row, or returns an error response if the row is too large. */
 function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | HttpAnswer {
   const bytes = utf8.encode(key)
   if (bytes.length > ROW_KEY_BYTES || (value?.length ?? 0) > ROW_VALUE_BYTES) return ROW_TOO_LONG
@@ -267,7 +267,6 @@ function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | Ht
   return { ...put, ...(fence && { fence }), ...(again && { again }) }
 }
 
-/** What a client hears of its write. */
 function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpAnswer {
   if (wrote.kind === 'busy') return BUSY
   if (wrote.kind === 'too far ahead') {
@@ -285,9 +284,10 @@ function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpA
   const { outcome, stamp: tried } = wrote
   if (outcome.kind !== 'written') return failed(outcome, asked, key, kv.record, tried)
   const missed = outcome.missed.map((hostId) => nameIn(kv.record, hostId))
-  const stamp = known(stampIn(outcome.version), 'the stamp of a write')
+  const stamp = known(stampIn(outcome.version), 'the timestamp of a write')
   const { keyspace, level } = asked
-  // The client goes on from the present time. A stamp far ahead of it concerns this row alone.
+  // Give the client the present time to continue from. A timestamp far in the future should affect
+  // only this row.
   const seen = momentText(kv.followed(stamp))
   return new HttpAnswer(200, { keyspace, key, level, stamp: stampText(stamp), seen, missed })
 }
@@ -305,13 +305,12 @@ export async function getRow(kv: KeyValue, asked: RowQuery, key: string): Promis
   return new HttpAnswer(200, { keyspace, key, level, ...versionText(row), seen })
 }
 
-/** The version in stored bytes; those that only show a token have none. */
+/** Decodes a stored version. Returns undefined for an entry that holds only a fencing token. */
 function writtenIn(stored: Uint8Array | null): Version | undefined {
   const held = stored === null ? undefined : readVersion(stored)
   return held && isWritten(held) ? held : undefined
 }
 
-/** A version as clients read it. */
 function versionText(version: Version | undefined): object {
   const value = version?.value ?? null
   const stamp = version === undefined ? null : stampText(version.stamp)
@@ -319,13 +318,13 @@ function versionText(version: Version | undefined): object {
   return { found: value !== null, ...textOf(value), stamp, ...fence }
 }
 
-// Many rows.
+// Batches.
 
 /**
- * Many rows at once; each has an answer of its own, in the order of the rows.
+ * Reads, writes or deletes a batch of rows. The response has one result per row, in order.
  *
- * @param done told once all are written or read
- * @param halved told of a key with half a character
+ * @param done called when all rows have been written or read
+ * @param halved called if a written key contains a lone surrogate
  */
 export async function serveBatch(
   kv: KeyValue,
@@ -347,7 +346,7 @@ export async function serveBatch(
   const read = v.safeParse(wishes.batch, body)
   if (!read.success)
     return malformed('the body is not a valid batch', 'See docs/api.md for the format.')
-  // Read no faster than the client takes the answer: a short request may ask for more than fits in memory.
+  // Read with backpressure: a small request can select more data than fits in memory.
   if ('get' in read.output)
     return new HttpAnswer(200, spaced(piecesOf(kv, asked, read.output.get, rooms, done)))
   const rows = changesIn(read.output)
@@ -359,7 +358,7 @@ export async function serveBatch(
   return new HttpAnswer(200, { results, seen: momentText(kv.present) })
 }
 
-/** The rows that a batch writes; those that it deletes have no value. */
+/** Returns the batch's writes as key-value pairs. A deletion has the value null. */
 function changesIn(
   batch: Exclude<v.InferOutput<typeof wishes.batch>, { get: unknown }>,
 ): readonly (readonly [string, Uint8Array | null])[] {
@@ -368,13 +367,15 @@ function changesIn(
   return put.map(([key, value]) => [key, Buffer.from(value, encoding)])
 }
 
-/** How many rows a batch has, before its shape is checked: the length of its longest list. */
+/** Counts the rows of a batch that is not yet validated, as the length of its longest list. */
 function lengthOf(batch: unknown): number {
   const fields = typeof batch === 'object' && batch !== null ? Object.values(batch) : []
   return Math.max(0, ...fields.map((field: unknown) => (Array.isArray(field) ? field.length : 0)))
 }
 
-/** Pieces of JSON, and spaces between them while the next one takes long. */
+/**
+ * Passes JSON chunks through, and inserts a space as a keepalive whenever the next chunk is slow.
+ */
 export async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     for (let next = pieces.next(); ;) {
@@ -388,7 +389,7 @@ export async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerato
   }
 }
 
-/** The answers to one batch of reads, as text. */
+/** Reads the keys and yields the JSON response in chunks. */
 async function* piecesOf(
   kv: KeyValue,
   asked: RowQuery,
@@ -397,16 +398,16 @@ async function* piecesOf(
   done: (kind: Kind) => void,
 ): AsyncGenerator<Uint8Array> {
   let place = 0
-  /** Letters of the last rows: those of one batch are mostly alike. */
+  /** Estimated size of the next row, from the previous ones. Rows in a batch tend to be similar. */
   let length = AHEAD_BYTES
   const said = (answer: unknown): string => `${place++ === 0 ? '' : ','}${JSON.stringify(answer)}`
 
-  /** Reads as many as make a piece, and for the next no more than may be read at a time. */
+  /** Reads enough rows to fill a chunk, exceeding it by at most the read-ahead window. */
   const next = async (): Promise<string> => {
     const ahead: Promise<HttpAnswer>[] = []
     let text = ''
     while (place < keys.length && (text.length < PIECE || ahead.length > 0)) {
-      // One at first, then by how long the last ones were.
+      // The window starts at one row and then adapts to the row size.
       const fitting = Math.min(READ_AHEAD, Math.max(1, Math.floor(AHEAD_BYTES / length)))
       const more = text.length + ahead.length * length < PIECE ? fitting : 0
       for (const key of keys.slice(place + ahead.length, place + more))
@@ -423,7 +424,8 @@ async function* piecesOf(
     const isIn = await untaken.enter(AHEAD_BYTES)
     try {
       const more = isIn ? await work.within(AHEAD_BYTES, next) : undefined
-      // Without room the rows that are left are not read. It goes on here once the client has taken the piece, or has gone.
+      // If memory is exhausted, the remaining rows are reported as busy. The generator resumes when
+      // the client has consumed the chunk or disconnected.
       yield utf8.encode(
         text +
           (more ??
@@ -436,16 +438,16 @@ async function* piecesOf(
       if (isIn) untaken.leave(AHEAD_BYTES)
     }
     text = ''
-    // Rows that this node has in memory come without a turn of the event loop: other work gets one here.
+    // Cached rows resolve without an event loop tick, so yield here to avoid starving other work.
     await turn()
   }
   done('read')
   yield utf8.encode(`${text}],"seen":"${momentText(kv.present)}"}`)
 }
 
-// The replicas of a row.
+// Replica inspection.
 
-/** Which version each replica has. */
+/** Reports the version of a row on each of its replicas. */
 export async function getReplicas(
   kv: KeyValue,
   { keyspace, patience }: RowQuery,
@@ -471,9 +473,9 @@ function silenceOf(answer: Answer | undefined): string {
   return answer === undefined ? 'no response' : 'its ranges changed during the request'
 }
 
-// Rows that a lock guards: `?fence=NAME:TOKEN`.
+// Fenced rows: `?fence=NAME:TOKEN`.
 
-/** Reads NAME:TOKEN, where the name may have colons itself; undefined for anything else. */
+/** Parses NAME:TOKEN. The name may itself contain colons. Returns undefined for invalid input. */
 function readFence(text: string): Fence | undefined {
   const [, lock = '', digits] = /^([^\p{Cc}]+):(\d{1,16})$/u.exec(text) ?? []
   const token = Number(digits)
@@ -485,7 +487,10 @@ function fenceText({ lock, token }: Fence): string {
   return `${lock}:${token}`
 }
 
-/** The refusal where a lock guards the row, or none can yet; undefined where something else went wrong. */
+/**
+ * Returns the error body if the request failed because the row is fenced or the feature level does
+ * not support fencing. Returns undefined for other failures.
+ */
 function lockRefusal(
   { trouble, guard }: Failure,
   key: string,
@@ -518,7 +523,7 @@ function nextFor(lock: string, fence: Fence | undefined): string {
   )
 }
 
-// What is refused, and how versions are told.
+// Error responses and formatting.
 
 export function withoutRows(): HttpAnswer {
   const message = 'The key-value store is not enabled on this agent.'
@@ -542,7 +547,7 @@ function failed(
   { keyspace, level, fence }: RowQuery,
   key: string,
   record: RingRecord | undefined,
-  /** Of a write that replicas may have. */
+  /** The timestamp of a failed write that some replicas may have applied. */
   tried?: Stamp,
 ): HttpAnswer {
   if (outcome.kind !== 'failed') return BUSY
@@ -562,7 +567,7 @@ function failed(
       .map((hostId) => nameIn(record, hostId))
       .sort()
       .join(', ')
-  // Where nobody was asked, a set of replicas that are all up has only not answered yet.
+  // An unavailable request was never sent, so do not blame replica sets whose members are all up.
   const lacking = short.filter(
     (each) => trouble !== 'unavailable' || isTooFew(each) || each.refused.length > 0,
   )
@@ -596,7 +601,10 @@ function failed(
   return new HttpAnswer(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
 }
 
-/** Whether the row has fewer replicas than the level needs, so that it helps nothing to start any. */
+/**
+ * Whether the row has fewer replicas than the consistency level requires, so that starting nodes
+ * would not help.
+ */
 function isTooFew({ needed, got, missing }: Failure['short'][number]): boolean {
   return got + missing.length < needed
 }
@@ -613,7 +621,7 @@ function noKeyspace(keyspace: string, record: RingRecord | undefined): HttpAnswe
   return refuse(404, 'kv.no-keyspace', message, next)
 }
 
-/** `HOSTID: why` with the name that people know. */
+/** Turns `HOSTID: reason` into `NAME: reason`. */
 function withName(record: RingRecord | undefined, said: string): string {
   const cut = said.indexOf(':')
   return `${nameIn(record, said.slice(0, cut))}${said.slice(cut)}`
@@ -623,7 +631,10 @@ function stampText(stamp: Stamp): string {
   return `${momentText(stamp)}@${stamp.hostId}`
 }
 
-/** A stamp as `stampText` writes it. Without a host id: one that comes right after that moment. */
+/**
+ * Parses the output of `stampText`. If the host ID is missing, returns the first timestamp after
+ * the given time.
+ */
 function stampOf(text: string): Stamp | undefined {
   const [time = '', hostId] = text.split('@')
   const moment = momentOf(time)
@@ -641,7 +652,7 @@ function momentOf(text: string): Moment | undefined {
   return match === null || moment.millis >= 2 ** 48 || moment.counter > 65_535 ? undefined : moment
 }
 
-/** Text where the bytes are UTF-8, else base 64. */
+/** Encodes a value as text if it is valid UTF-8, otherwise as base64. */
 export function textOf(value: Uint8Array | null): {
   value: string | null
   encoding: 'utf8' | 'base64'

@@ -1,32 +1,34 @@
 /**
- * The open streams of one kind, over which the API tells its clients of events. Their number is limited, and so are the
- * bytes that wait for one client: a client that reads too slowly is dropped, and may come back and resume. While there
- * is nothing to tell, each stream gets a sign of life.
+ * A set of streaming HTTP responses of one kind. Both the number of streams and the bytes buffered
+ * per client are limited. A client that reads too slowly is disconnected, and may reconnect and
+ * resume. Heartbeats keep idle streams alive.
  */
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
 import { ownSettings } from '../configuration/settings.js'
 import { REUSE } from './answer.js'
 
-/** The usual bound on the bytes that wait for one client: some hundred events. */
+/** Enough for a few hundred events. */
 const UNSENT = 256 * 1024
 
-/** The format of a stream, and its signs of life. */
+/** The content type and heartbeat of a stream. */
 export interface StreamFormat {
-  /** The `Content-Type`. */
+  /** The `Content-Type` header. */
   readonly type: string
-  /** The sign of life. */
+  /** The text sent as a heartbeat. */
   readonly beat: string
-  /** The time between two signs of life. */
   readonly every: Millis
-  /** Present if a stream stays open although its client reads nothing: a program may hold a lock by the connection alone. */
+  /**
+   * Keeps the stream open even if the client reads nothing. An application may hold a lock just by
+   * keeping the connection.
+   */
   readonly held?: true
 }
 
-/** Much less than `API_SILENCE`, after which the server ends a silent connection. */
+/** Must be well below `API_SILENCE`, after which the server closes an idle connection. */
 export const BEAT_EVERY: Millis = 15_000
 
-/** Server-sent events, with a comment as the sign of life. */
+/** Server-sent events, with a comment line as the heartbeat. */
 const EVENTS: StreamFormat = {
   type: 'text/event-stream; charset=utf-8',
   beat: ': still here\n\n',
@@ -34,20 +36,20 @@ const EVENTS: StreamFormat = {
 }
 
 interface OpenStream {
-  /** Most bytes that may wait for its client. */
+  /** The current buffer limit, which grows temporarily to absorb a burst. */
   unsent: number
-  /** Bytes written in this turn of the event loop. */
+  /** Bytes written in the current event loop tick. */
   atOnce: number
   readonly mayBeat: () => boolean
 }
 
 export class Listeners {
-  /** Most streams at a time. Callers ask `full` before they begin one. */
+  /** Not enforced here: callers must check `full` before opening a stream. */
   private readonly most: number
-  /** Most bytes that may wait for one client. */
+  /** Buffer limit per client. */
   private readonly unsent: number
   private readonly format: StreamFormat
-  /** Bounded: `most`. */
+  /** Bounded by `most`. */
   private readonly open = new Map<ServerResponse, OpenStream>()
   private heartbeat: NodeJS.Timeout | undefined
 
@@ -66,11 +68,11 @@ export class Listeners {
   }
 
   /**
-   * Begins a stream.
+   * Sends the response headers and adds the stream to the set.
    *
-   * @param first what it begins with, which may be of any size
+   * @param first the start of the body, which may be of any size
    * @param gone called when the stream ends
-   * @param mayBeat whether a sign of life may be given now
+   * @param mayBeat whether a heartbeat may be sent now
    */
   begin(
     response: ServerResponse,
@@ -87,7 +89,8 @@ export class Listeners {
     this.heartbeat ??= setInterval(() => this.beat(), this.format.every).unref()
     if (this.format.held === true) response.socket?.setTimeout(0)
     response.write(first)
-    // `first` may have all that a client has missed, so it does not count against the bound.
+    // The initial text may be a long replay of missed events, so it does not count against the
+    // limit.
     this.open.set(response, {
       ...{ unsent: response.writableLength + this.unsent, atOnce: 0 },
       mayBeat,
@@ -100,8 +103,8 @@ export class Listeners {
   }
 
   /**
-   * Writes to a stream, or ends it if too many bytes wait for its client. What is said at once may be of any size: no
-   * client can have read the beginning of that yet.
+   * Writes to a stream, or destroys it if its buffer is over the limit. A burst within one tick may
+   * be of any size, because the client has had no chance to read it.
    */
   write(response: ServerResponse, text: string): void {
     const stream = this.open.get(response)
@@ -119,7 +122,7 @@ export class Listeners {
   }
 
   private beginTurn(stream: OpenStream, waiting: number): void {
-    // The client has taken all that it was told at once before.
+    // The client has consumed all earlier bursts, so restore the normal limit.
     if (waiting === 0) stream.unsent = this.unsent
     setImmediate(() => {
       stream.unsent += Math.max(0, stream.atOnce - this.unsent)
@@ -133,7 +136,7 @@ export class Listeners {
 
   private beat(): void {
     for (const [response, { mayBeat }] of this.open)
-      // A client that has not read the last bytes yet learns nothing from a further sign of life.
+      // A heartbeat is pointless while earlier data is still buffered.
       if (!response.writableNeedDrain && mayBeat()) this.write(response, this.format.beat)
   }
 

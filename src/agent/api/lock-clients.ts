@@ -1,8 +1,9 @@
 /**
- * Clients of the API that keep locks: each lock by a stream of its own, or many by the stream of one
- * session. That a stream broke does not prove that its client has ended its work: the client does so at
- * the break, or after a second without a line, and its locks go to others after two. So it gets a line
- * only while the lease of this agent lasts for another second.
+ * Locks held by API clients, either one per stream or many per session stream.
+ *
+ * A broken stream does not prove that the client has stopped working. The client must stop when the
+ * stream breaks or is silent for one second, and its locks pass to others after two seconds.
+ * Heartbeats are therefore sent only while this agent's lease has at least one second left.
  */
 import { randomUUID } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
@@ -19,36 +20,38 @@ import { API_SILENCE } from './reception.js'
 import { refuse } from './refusal.js'
 import type { ApiSources } from './sources.js'
 
-/** Most locks that are kept by streams of their own. */
+/** Limit on locks that are held through a dedicated stream. */
 export const LOCK_STREAMS = 512
-/** Most sessions. */
 export const SESSIONS = 256
-/** Most locks that one session holds or waits for. */
+/** Counts both held and awaited locks. */
 export const SESSION_LOCKS = 10_000
-/** Most bytes waiting for one client: all locks of a session may be lost at once. */
+/** Send buffer limit per client. It is large because a session can lose all its locks at once. */
 const UNSENT = 4 * 1024 * 1024
-/** Clients end their work after a second without a line: three beats may come late. */
+/** Clients stop working after one second of silence, which leaves room for three heartbeats. */
 const BEAT: Millis = 300
-/** Between two looks at a lease that is about to end. */
+/** How often to check whether a nearly expired lease has been renewed. */
 const LOOK: Millis = 5
 
-/** A stream of JSON objects, one a line. */
+/** Newline-delimited JSON. */
 export const LINES: StreamFormat = {
   type: 'application/x-ndjson',
   beat: lineOf({ event: 'beat' }),
   every: BEAT,
 }
-/** A command that inherited the connection keeps the lock, and reads nothing. */
+/** No idle timeout: a child process that inherits the connection holds the lock without reading. */
 const HELD: StreamFormat = { ...LINES, held: true }
 
-// ---- The routes ----
+// ---- Routes ----
 
 export function lockHandlers({ locks, journal }: ApiSources) {
   const node = journal.speaker.name
-  /** The open answers to clients, with a beat every 300 ms: of single locks, and of sessions. */
+  /** The open streams of single locks and of sessions. */
   const streams = new Listeners(UNSENT, LOCK_STREAMS, HELD)
   const sessions = new Listeners(UNSENT, SESSIONS, HELD)
-  /** By the id of a session, or by a stream of its own; at most LOCK_STREAMS and SESSIONS. */
+  /**
+   * Keyed by session ID, or by the response for a single lock. Bounded by `LOCK_STREAMS` plus
+   * `SESSIONS`.
+   */
   const clients = new Map<string | ServerResponse, Client>()
   const enter = (place: string | ServerResponse, lost: Client['lost']) => {
     const client = new Client(locks, lost)
@@ -60,7 +63,7 @@ export function lockHandlers({ locks, journal }: ApiSources) {
     return { client, gone, mayBeat: () => client.mayTrust }
   }
 
-  /** The stream holds the lock. */
+  /** Acquires a lock that is held for as long as this response stays open. */
   const hold = async (
     name: string,
     wish: LockOptions,
@@ -69,12 +72,12 @@ export function lockHandlers({ locks, journal }: ApiSources) {
     if (streams.full) return tooMany(`The limit of ${LOCK_STREAMS} lock streams`)
     const { client, gone, mayBeat } = enter(response, (_, why) => {
       streams.write(response, lineOf({ event: 'lost', why: why.message }))
-      // A stopping agent waits until the client ends it.
+      // If the agent is stopping instead, it waits for the client to close the stream.
       if (why.code === 'lock.lost') response.end()
     })
     const granted = ({ token }: Lock): string => lineOf({ event: 'granted', name, token, node })
     if (wish.wait === 0) {
-      // The answer is the status.
+      // A single attempt: delay the headers, so that the HTTP status reports the outcome.
       response.once('close', gone)
       const lock = await client.take(name, wish).catch(refusalOf)
       if (lock instanceof HttpAnswer) return lock
@@ -90,7 +93,7 @@ export function lockHandlers({ locks, journal }: ApiSources) {
     return SENT
   }
 
-  /** A session holds the lock. */
+  /** Acquires a lock on behalf of an existing session. */
   const take = async (
     name: string,
     wish: LockOptions,
@@ -108,10 +111,10 @@ export function lockHandlers({ locks, journal }: ApiSources) {
     let lock: Lock | undefined
     response.once('close', () => {
       stop.abort(clientGone())
-      // The client cannot know that it has the lock.
+      // The response was not delivered, so the client does not know that it has the lock.
       if (lock !== undefined && !response.writableFinished) void client.giveBack(lock)
     })
-    // Nothing is said while it waits, however long that is.
+    // Disable the idle timeout: nothing is sent during the wait, which may be arbitrarily long.
     response.socket?.setTimeout(0)
     try {
       lock = await client.take(name, wish, stop)
@@ -156,7 +159,7 @@ export function lockHandlers({ locks, journal }: ApiSources) {
         'lost, or it was acquired through another agent.'
       return refuse(404, 'lock.unknown', message, next)
     },
-    /** The stream holds whatever is taken in its name. */
+    /** Locks acquired with this session's ID are held for as long as the stream stays open. */
     'POST /v1/sessions': ({ response }) => {
       if (sessions.full) return tooMany(`The limit of ${SESSIONS} sessions`)
       const session = randomUUID()
@@ -171,7 +174,7 @@ export function lockHandlers({ locks, journal }: ApiSources) {
   return { handlers, close }
 }
 
-/** Of a name that no lock can have. */
+/** Returns an error response if the name is invalid, otherwise undefined. */
 export function nameRefusal(name: string): HttpAnswer | undefined {
   try {
     checkName(name)
@@ -185,7 +188,7 @@ function malformed(what: string, next: string): HttpAnswer {
   return refuse(400, 'lock.malformed', `Invalid request: ${what}.`, next)
 }
 
-/** The end of a stream that never held the lock. */
+/** Formats the last line of a stream whose lock was never granted. */
 function refusedLine(error: unknown): string {
   if (!(error instanceof LockError)) return ''
   const { code, message, next } = error
@@ -197,14 +200,16 @@ function tooMany(what: string): HttpAnswer {
   return refuse(503, 'lock.full', `${what} has been reached.`, next)
 }
 
-/** The locks of one client, until its stream ends. */
+/** The locks of one API client, for the lifetime of its stream. */
 class Client {
   private readonly locks: AgentLocks
-  /** Told of each lock that the client no longer has. */
+  /** Called for each lock that the client loses. */
   readonly lost: (lock: Lock, why: LockError) => void
-  /** By name and token; at most one for a stream of its own, and SESSION_LOCKS for a session. */
+  /**
+   * Keyed by name and token. Bounded: one for a dedicated stream, `SESSION_LOCKS` for a session.
+   */
   private readonly held = new Map<string, Lock>()
-  /** What ends each wait; bounded as above. */
+  /** One abort controller per pending acquisition. Bounded like the held locks. */
   private readonly waits = new Set<AbortController>()
 
   constructor(locks: AgentLocks, lost: Client['lost']) {
@@ -212,14 +217,14 @@ class Client {
     this.lost = lost
   }
 
-  /** Locks that the client holds or waits for. */
+  /** The number of locks that the client holds or waits for. */
   get size(): number {
     return this.held.size + this.waits.size
   }
 
   /**
-   * Whether a sign of life may be given: for another second the client trusts in its locks by that, whatever happens to
-   * this agent meanwhile.
+   * Whether a heartbeat is safe to send. It lets the client rely on its locks for another second,
+   * whatever happens to this agent.
    */
   get mayTrust(): boolean {
     return this.held.size === 0 || this.lasts
@@ -229,7 +234,10 @@ class Client {
     return this.locks.host.heldUntil() >= monotonic() + SILENCE
   }
 
-  /** @param stop aborted where nobody waits for the answer any more @throws {LockError} */
+  /**
+   * @param stop aborted if the client no longer waits for the result
+   * @throws {LockError}
+   */
   async take(name: string, options: LockOptions, stop = new AbortController()): Promise<Lock> {
     this.waits.add(stop)
     this.locks.hasClients = true
@@ -237,14 +245,15 @@ class Client {
       for (let { wait } = options; ;) {
         const asked = monotonic()
         const lock = await this.locks.lock(name, { ...options, wait, signal: stop.signal })
-        // A client trusts in a grant for as long as in a sign of life. Over a slow link no renewal may leave that much.
+        // The client relies on a grant for as long as on a heartbeat, so wait for a renewal that
+        // leaves enough lease. Over a slow link there may be none.
         for (let left = SILENCE; left > 0 && !this.lasts && !lock.signal.aborted; left -= LOOK)
           await sleep(LOOK)
         if (this.lasts && !lock.signal.aborted && !stop.signal.aborted) {
           this.keep(lock)
           return lock
         }
-        // The client was never told that it has the lock.
+        // Releasing is safe, because the client was never notified of the grant.
         const why: unknown = lock.signal.reason
         await lock.release()
         stop.signal.throwIfAborted()
@@ -270,12 +279,13 @@ class Client {
     await lock.release()
   }
 
-  /** The stream has ended. */
+  /** Cancels pending acquisitions and releases all locks after the stream has ended. */
   leave(): void {
     for (const stop of this.waits) stop.abort(clientGone())
     const giveBack = (held: readonly Lock[]): void =>
       held.forEach((lock) => void this.giveBack(lock))
-    // A client that was told to end its work says by this that it has.
+    // A client that was asked to stop confirms this by disconnecting, so those locks need no grace
+    // period.
     giveBack([...this.held.values()].filter(({ signal }) => signal.aborted))
     if (this.held.size > 0) setTimeout(() => giveBack([...this.held.values()]), PARTING)
   }
@@ -284,16 +294,16 @@ class Client {
     this.held.set(keyOf(lock), lock)
     lock.signal.addEventListener('abort', () => {
       const why: unknown = lock.signal.reason
-      // Else the client itself gave it back.
+      // Ignore a release by the client itself.
       if (!this.held.has(keyOf(lock)) || !(why instanceof LockError)) return
-      // What an agent gives up as it stops is the client's until it says that it has ended.
+      // A lock that a stopping agent gives up stays with the client until the client confirms that
+      // it has stopped.
       if (why.code === 'lock.lost') this.held.delete(keyOf(lock))
       this.lost(lock, why)
     })
   }
 }
 
-/** Why nobody waits any more. */
 function clientGone(): LockError {
   return new LockError('lock.closed', 'The client disconnected.')
 }
@@ -302,19 +312,19 @@ function keyOf({ name, token }: Pick<Lock, 'name' | 'token'>): string {
   return `${token} ${name}`
 }
 
-// ---- What clients are told ----
+// ---- Messages to clients ----
 
 export function lineOf(said: object): string {
   return `${JSON.stringify(said)}\n`
 }
 
-/** Why a lock is not granted yet: `held`, `majority`, `ring` and so on. */
+/** Formats the reason why a lock is not granted yet: `held`, `majority`, `ring` and so on. */
 function waitingLine({ code, holder }: LockError): string {
   const why = code.replace('lock.', '')
   return lineOf({ event: 'waiting', why, holder: holder === null ? null : holderAnswer(holder) })
 }
 
-/** A holder as JSON has it; `since` is null where it is not known yet. */
+/** `since` is null if the time of acquisition is not known yet. */
 export function holderAnswer({ hostId, name, since, note }: LockHolder) {
   return { hostId, name, since: since === 0 ? null : new Date(since).toISOString(), note }
 }
@@ -326,7 +336,7 @@ const STATUS: Readonly<Record<string, number>> = {
   'lock.level': 409,
 }
 
-/** The answer for an error of `AgentLocks`. */
+/** Converts a `LockError` to an HTTP response, and rethrows any other error. */
 export function refusalOf(error: unknown): HttpAnswer {
   if (!(error instanceof LockError)) throw error
   const { code, message, next } = error

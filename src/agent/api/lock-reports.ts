@@ -1,4 +1,7 @@
-/** What people are told of locks: which are held, what changes, and what each voter knows of one. */
+/**
+ * Read-only lock routes: list the held locks, watch for changes, and show each lock voter's state
+ * of one lock.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
@@ -16,7 +19,7 @@ import { holderAnswer, lineOf, LINES, nameRefusal, refusalOf } from './lock-clie
 import { refuse } from './refusal.js'
 import type { ApiSources } from './sources.js'
 
-// ---- The routes ----
+// ---- Routes ----
 
 export function lockReportHandlers({ locks }: ApiSources) {
   const watch = new LockWatch(locks)
@@ -25,7 +28,7 @@ export function lockReportHandlers({ locks }: ApiSources) {
       const { prefix = '', holder = '', after = '' } = query
       if (query.watch !== 'true')
         return lockPage(locks, { prefix, holder }, after).then(answered, refusalOf)
-      // HEAD asks for the beginning alone.
+      // Send only the headers for HEAD, without opening a stream.
       if (request.method === 'HEAD')
         return new HttpAnswer(200, null, { 'content-type': LINES.type })
       if (watch.full) {
@@ -45,20 +48,23 @@ function answered(body: object): HttpAnswer {
   return new HttpAnswer(200, body)
 }
 
-// ---- All that are held ----
+// ---- Listing ----
 
 type HeldLock = Fixed<Known<HeldLockAnswer>>
 
 interface LockFilter {
   readonly prefix: string
-  /** Name or host id of a node; '' for all. */
+  /** A node's name or host ID, or '' for all holders. */
   readonly holder: string
 }
 
-/** Most locks of one answer. */
 const LOCK_PAGE = 1000
 
-/** In order of name. @throws {LockError} where too few voters answer */
+/**
+ * Lists held locks in order of name.
+ *
+ * @throws {LockError} if too few lock voters respond
+ */
 async function lockPage(
   locks: AgentLocks,
   { prefix, holder }: LockFilter,
@@ -67,7 +73,7 @@ async function lockPage(
   const rows: HeldLock[] = []
   let after = from
   for (;;) {
-    // Always a whole page: the locks of one holder may be few among many.
+    // Always fetch a full page, because the holder filter may match only a few of its locks.
     const answer = await locks.list(after, prefix, LOCK_PAGE)
     const record = locks.host.record()
     if (answer.kind === 'lock.unanswered') throw unansweredOf(answer.why, locks.host)
@@ -92,25 +98,27 @@ function isHeldBy({ holder }: HeldLock, called: string): boolean {
   return holder.name === called || holder.hostId === called.toLowerCase()
 }
 
-// ---- What changes ----
+// ---- Watching ----
 
-/** Most programs that watch at a time. */
 export const LOCK_WATCHERS = 16
-/** Most locks that one of them is told of, the first in order of name. */
+/** A watcher sees only this many locks, the first in order of name. */
 export const WATCHED_LOCKS = 10_000
-/** Between two questions to the voters, for each program. A lock that is held for less may go unseen. */
+/**
+ * How often each watcher polls the lock voters. A lock that is held for a shorter time may be
+ * missed.
+ */
 const PERIOD: Millis = 1000
-/** Most bytes waiting for one program: it is first told of all WATCHED_LOCKS. */
+/** Send buffer limit per watcher. The first message can list `WATCHED_LOCKS` locks. */
 const UNSENT = 4 * 1024 * 1024
 
-/** The locks that a watching program sees. */
+/** The result of one poll. */
 interface Sight {
   readonly rows: ReadonlyMap<string, HeldLock>
-  /** The last name that was looked at; null: there are no others. */
+  /** The last name covered by a truncated listing, or null if the listing is complete. */
   readonly end: string | null
 }
 
-/** `?watch=true`: what is held, then what changes, as lines of JSON. */
+/** `?watch=true`: streams the held locks and then their changes as JSON lines. */
 class LockWatch extends Listeners {
   private readonly locks: AgentLocks
 
@@ -130,7 +138,7 @@ class LockWatch extends Listeners {
     gone: AbortSignal,
     say: (said: object) => void,
   ): Promise<void> {
-    let told: ReadonlyMap<string, HeldLock> | undefined // at most twice WATCHED_LOCKS
+    let told: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `WATCHED_LOCKS`
     let trouble = ''
     while (!gone.aborted) {
       const now = await this.held(filter)
@@ -144,7 +152,8 @@ class LockWatch extends Listeners {
         if (told === undefined || trouble !== '' || change.held.length + change.free.length > 0)
           say({ event: 'locks', ...change })
         trouble = ''
-        // Of a lock that fell out of sight nobody knows whether it is free, until it is in sight again.
+        // A lock beyond the end of a truncated listing may still be held, so keep its last known
+        // state.
         const unseen = [...before].filter(([name]) => !isSeen(name)).slice(0, WATCHED_LOCKS)
         told = new Map([...now.rows, ...unseen])
       }
@@ -169,7 +178,7 @@ class LockWatch extends Listeners {
   }
 }
 
-/** Rows that are new or different, and names that nobody holds any more, as far as they are seen. */
+/** Returns the new or changed locks, and the names of released locks within the listed range. */
 function changesOf(
   before: ReadonlyMap<string, HeldLock>,
   now: ReadonlyMap<string, HeldLock>,
@@ -182,9 +191,13 @@ function changesOf(
   return { held, free: [...before.keys()].filter((name) => !now.has(name) && isSeen(name)) }
 }
 
-// ---- One lock ----
+// ---- Single lock ----
 
-/** @throws {LockError} where there are no voters */
+/**
+ * Reports a lock's state overall and on each voter.
+ *
+ * @throws {LockError} if there are no lock voters
+ */
 async function lockStory(locks: AgentLocks, name: string) {
   const answer = await locks.look(name)
   const record = locks.host.record()

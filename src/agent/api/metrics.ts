@@ -1,7 +1,6 @@
 /**
- * `GET /metrics` for Prometheus. Nothing is counted here: at each scrape the figures that the agent
- * keeps anyway are written into a registry of its own, so an agent that nobody scrapes pays
- * nothing.
+ * `GET /metrics` for Prometheus. Each scrape copies the agent's existing counters into a fresh
+ * registry, so metrics cost nothing unless they are scraped.
  */
 import { grouped } from '../../base/grouped.js'
 import { shown } from '../../base/shown.js'
@@ -24,16 +23,19 @@ import { BOUNDS, type Throughput } from './throughput.js'
 
 export const metricsType = Registry.PROMETHEUS_CONTENT_TYPE
 
-/** The text of one scrape. */
+/** Renders all metrics in the Prometheus text format. */
 export async function metricsText(sources: ApiSources, throughput?: Throughput): Promise<string> {
   const text = await scraped(sources).metrics()
   return text + (throughput === undefined ? '' : latencies(throughput))
 }
 
-/** What is needed of a registry of prom-client, which may be another copy of it. */
+/**
+ * The required subset of a prom-client registry, which may come from another installation of that
+ * package.
+ */
 export type MetricRegistry = Pick<Registry, 'getSingleMetric' | 'registerMetric'>
 
-/** Puts the metrics of an agent into a registry of its program. They are read anew at each scrape. */
+/** Adds the agent's metrics to the application's registry. Their values are read at each scrape. */
 export function registerMetrics(sources: ApiSources, registry: MetricRegistry): void {
   if (registry.getSingleMetric('murmur_info') !== undefined)
     throw new Error(
@@ -43,7 +45,7 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
   const scrape = (): Registry => {
     if (latest !== undefined) return latest
     latest = scraped(sources)
-    // A registry reads all of its metrics in one go.
+    // Cache for one tick, because a registry reads all of its metrics together.
     setImmediate(() => (latest = undefined))
     for (const { name, help, type } of latest.getMetricsAsArray()) {
       if (registry.getSingleMetric(name) !== undefined) continue
@@ -51,7 +53,7 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
       const metric = Object.assign(new Kind({ name, help, registers: [] }), { name })
       const get = async (): Promise<object> => {
         const now = await scrape().getSingleMetric(name)?.get()
-        // A registry for OpenMetrics changes the name.
+        // Use the metric's current name, which an OpenMetrics registry changes.
         return { help, type, values: [], ...now, name: metric.name }
       }
       registry.registerMetric(Object.assign(metric, { get }))
@@ -61,7 +63,7 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
   scrape()
 }
 
-/** A registry with the figures of this moment. */
+/** Returns a new registry with the current values. */
 function scraped(sources: ApiSources): Registry {
   const registry = new Registry()
   const report = createReporter(registry)
@@ -104,7 +106,7 @@ function scraped(sources: ApiSources): Registry {
   return registry
 }
 
-/** What the program of this agent, or its clients, lead and own. */
+/** Reports the locks and shards held by this agent's application and API clients. */
 function lockFigures(report: Report, sources: ApiSources): void {
   const { locks } = sources
   report('locks_held', locks.size)
@@ -123,7 +125,7 @@ function lockFigures(report: Report, sources: ApiSources): void {
 
 const LATENCY = formatMetricName('request_duration_seconds', METRICS.request_duration_seconds)
 
-/** By hand: a histogram of prom-client counts for itself, and takes no finished counts. */
+/** Rendered manually, because a prom-client histogram cannot be given precomputed bucket counts. */
 function latencies(throughput: Throughput): string {
   const lines = throughput
     .totals()
@@ -139,10 +141,10 @@ function latencies(throughput: Throughput): string {
   return [`\n# HELP ${LATENCY} ${help}`, `# TYPE ${LATENCY} histogram`, ...lines, ''].join('\n')
 }
 
-/** Most nodes that are named for one code: an agent that is cut off would make a series for every other node. */
+/** Limits cardinality: a partitioned agent would otherwise create a series for every other node. */
 const NAMED = 20
 
-/** What the doctor finds, for alerts: a label takes none but the codes that are known here. */
+/** Exposes the doctor's findings for alerting. Unknown codes are labelled `other`. */
 function findingGauge(report: Report, sources: ApiSources, view: GossipView): void {
   const counts = new Map<string, number>()
   const found = findingsOf(sources, view).map(

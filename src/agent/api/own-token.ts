@@ -1,23 +1,27 @@
-/** The headers by which programs of this user are let in. */
+/** The current user's API token, for applications that call the HTTP API. */
 import { ClientError } from '../../client/client-error.js'
 import { ownToken, type Environment } from '../../client/own-token.js'
 import { OperatorError } from '../failure.js'
 
 /**
- * The headers of a request to the HTTP API of an agent; none where this user has no token. The file
- * is read each time, for tokens are replaced.
+ * Returns the authorization header for an agent's HTTP API, or no headers if the current user has
+ * no token. The token file is read on every call, so that rotated tokens take effect.
  *
  * @example
  *   await fetch(`http://${agent.api}/v1/status`, { headers: apiHeaders() })
  *
- * @throws {OperatorError} where the file cannot be read
+ * @throws {OperatorError} if the token file cannot be read
  */
 export function apiHeaders(env: Environment = process.env): Readonly<Record<string, string>> {
   const token = apiToken(env)
   return token === undefined ? {} : { authorization: `Bearer ${token}` }
 }
 
-/** @throws {OperatorError} where the file cannot be read */
+/**
+ * Returns the current user's API token, if any.
+ *
+ * @throws {OperatorError} if the token file cannot be read
+ */
 export function apiToken(env: Environment = process.env): string | undefined {
   try {
     return ownToken(env)

@@ -1,10 +1,10 @@
-/** Long answers, as small as the client takes them (RFC 9110, 12.5.3). */
+/** Compresses large responses with gzip if the client accepts it (RFC 9110, 12.5.3). */
 import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { HttpAnswer } from './answer.js'
 
-/** Bytes below which packing gains nothing. */
+/** Smaller responses are not worth compressing. */
 const WORTH_IT = 1024
 
 export async function packed(

@@ -1,17 +1,19 @@
 /**
- * `GET /` and `/runbook`: the pages for people, each one file that the build has made. It is read when
- * somebody asks for it, and not kept.
+ * `GET /` and `/runbook`: the web pages, each built as a single HTML file. They are read on every
+ * request and not cached.
  */
 import { readFile } from 'node:fs/promises'
 import { refuse } from './refusal.js'
 import { HttpAnswer } from './answer.js'
 
-/** From a chunk of the command, from the modules of the library, and from the source. */
+/**
+ * The location of the pages relative to the CLI bundle, the compiled library and the source tree.
+ */
 const PLACES = ['..', '../..', '../../../dist']
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
-  // The page says itself what it may load; that nobody frames it only a header can say.
+  // The page declares the rest of its policy itself, but `frame-ancestors` works only as a header.
   'content-security-policy': "frame-ancestors 'none'",
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'no-referrer',

@@ -1,7 +1,6 @@
 /**
- * Bounds the connections of the API. Where one too many comes, a connection that asks nothing is ended for it;
- * where all others are being answered, the newcomer is told to try again. What Node cannot read as a request gets a
- * sentence, as any other mistake does.
+ * Limits the API's connections. At the limit, a new connection evicts an idle one. If all are busy,
+ * the new client is asked to retry. Requests that Node cannot parse get the usual JSON error body.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -10,22 +9,26 @@ import { Seats } from '../net/seats.js'
 import { maxHeaderSize, type WebServer } from './web-server.js'
 import { errorBody, type ErrorBody } from './refusal.js'
 
-/** Most connections: twice as many as a cluster of 1,000 where each node has a client here. */
+/** About twice what a 1,000-node cluster needs if every node has a client on this agent. */
 export const API_CONNECTIONS = 2048
 /**
- * Milliseconds without a byte either way after which a connection is ended; longer than any answer takes.
+ * A connection with no traffic in either direction is closed after this time. It exceeds the
+ * duration of any request.
  */
 export const API_SILENCE = 60_000
-/** Milliseconds that a connection without a seat has for its request, which is refused. */
+/** Time that a connection over the limit has to send its request, which is then rejected. */
 const BRIEFLY = 1000
 /**
- * Milliseconds after which a connection is closed that its client has not used again: so much later than
- * `REUSE` tells it that no request is on its way.
+ * Closes idle keep-alive connections. It is much longer than the time advertised in `REUSE`, so
+ * that the close does not race with a request.
  */
 const UNUSED = 15_000
-/** Milliseconds for which a refused client may go on sending: one that is cut off at once does not see the answer. */
+/**
+ * How long a rejected client may keep sending. Destroying the socket at once could make it miss the
+ * response.
+ */
 const PATIENCE = 1000
-/** The code of Node for a request that was begun and not ended in time. */
+/** Node's error code for a request that was not received completely in time. */
 const LATE = 'ERR_HTTP_REQUEST_TIMEOUT'
 
 const CLOSED = errorBody(
@@ -35,22 +38,26 @@ const CLOSED = errorBody(
 )
 
 interface ReceptionOptions {
-  /** Most connections. */
   readonly most?: number
-  /** Whether a request that may be repeated is refused by the end of its connection alone, with no status. */
+  /**
+   * Whether to reject a retryable request by just closing its connection, without an HTTP response.
+   */
   readonly isTerse?: boolean
 }
 
 export class Reception {
   private readonly isTerse: boolean
   private readonly seats: Seats<Socket>
-  /** Answers under way; bounded by the seats. */
+  /** Bounded by the connection limit. */
   private readonly answers = new Set<ServerResponse>()
-  /** Those that wait behind another answer on their connection (pipelining, RFC 9112, 9.3.2); bounded likewise. */
+  /**
+   * Responses queued behind another one on their connection (RFC 9112, 9.3.2). Bounded like those
+   * in flight.
+   */
   private readonly queued = new Set<ServerResponse>()
   private isOver = false
 
-  /** @param answer is given the requests that may be answered */
+  /** @param answer handles the admitted requests */
   constructor(
     server: WebServer,
     answer: RequestListener,
@@ -60,15 +67,15 @@ export class Reception {
     this.seats = new Seats(most, (socket) => socket.destroy())
     server.setTimeout(API_SILENCE)
     server.keepAliveTimeout = UNUSED
-    // Those without a seat are told so, within a bound too.
+    // Accept extra connections, so that clients over the limit can receive an error response.
     server.maxConnections = most * 2
-    // With HTTPS a request knows no other connection than the one inside TLS.
+    // With HTTPS, `request.socket` is the TLS socket, so track that instead of the TCP socket.
     const arrival = 'setSecureContext' in server ? 'secureConnection' : 'connection'
     server.on(arrival, (socket: Socket) => {
       if (!this.seats.take(socket)) socket.setTimeout(BRIEFLY)
       socket.on('close', () => {
         this.seats.leave(socket)
-        // Node does not tell these of the end, and their locks and streams would stay for ever.
+        // Node emits no `close` for pipelined responses, so their locks and streams would leak.
         for (const response of this.queued)
           if (response.req.socket === socket) response.destroy().emit('close')
       })
@@ -76,12 +83,12 @@ export class Reception {
     const listener: RequestListener = (request, response) => {
       if (this.admit(request, response)) answer(request, response)
     }
-    // A client that waits for `100 Continue` is given it by `readBody`.
+    // `readBody` sends `100 Continue` to clients that wait for it.
     server.on('request', listener).on('checkContinue', listener)
     server.on('clientError', (error, socket) => this.onUnreadable(error, socket))
   }
 
-  /** @returns whether the request may be answered; otherwise it has been refused */
+  /** @returns true if the request may be handled, false if it has been rejected */
   private admit({ socket }: IncomingMessage, response: ServerResponse): boolean {
     const hasSeat = !this.isOver && this.seats.turn(socket, 'busy')
     if (this.isOver || (!hasSeat && this.isTerse)) {
@@ -114,7 +121,7 @@ export class Reception {
     return true
   }
 
-  /** Connections end: each with the answer that is under way, the others at once, also new ones. */
+  /** Closes busy connections after their current response, and idle or new ones immediately. */
   close(): void {
     this.isOver = true
     for (const response of this.answers)
@@ -123,14 +130,17 @@ export class Reception {
   }
 
   private onUnreadable(error: NodeJS.ErrnoException, socket: Duplex): void {
-    // The client has gone, or has its answer already.
+    // The client has disconnected or has already received a response.
     if (!socket.writable || error.code === 'ECONNRESET') return
     if (error.code !== LATE) refuseSocket(socket, '400 Bad Request', unreadable(error))
     else if (this.isTerse) hangUp(socket)
     else refuseSocket(socket, '408 Request Timeout', unreadable(error))
   }
 
-  /** A request that came too late, or is still on its way, may be repeated elsewhere (RFC 9110, 15.5.9). */
+  /**
+   * Closes with 408, which tells the client that a request in transit may be retried elsewhere (RFC
+   * 9110, 15.5.9).
+   */
   private dismiss(socket: Socket): void {
     if (!socket.writable) return
     if (this.isTerse) hangUp(socket)
@@ -153,14 +163,17 @@ function unreadable({ code }: NodeJS.ErrnoException): ErrorBody {
   return errorBody('request.too-long', message, next)
 }
 
-/** Answers where HTTP made out no request. @param status of HTTP, with its name */
+/**
+ * Writes an error response directly to a socket that has no parsed request.
+ * @param status the HTTP status code and reason phrase
+ */
 function refuseSocket(socket: Duplex, status: string, body: ErrorBody): void {
   const text = JSON.stringify(body)
   const headers = `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(text)}`
   hangUp(socket, `HTTP/1.1 ${status}\r\n${headers}\r\nconnection: close\r\n\r\n${text}`)
 }
 
-/** Ends a connection behind the last words, or without any. */
+/** Ends the connection, and destroys it after the linger time. */
 function hangUp(socket: Duplex, words = ''): void {
   socket.end(words)
   setTimeout(() => socket.destroy(), PATIENCE).unref()

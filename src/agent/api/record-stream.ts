@@ -1,12 +1,11 @@
 /**
- * `GET /v1/watch?from=EPOCH`: the records of the ring as server-sent events, in order, each once,
- * none skipped. The id of an event is its epoch, so whoever comes back goes on where it was. What
- * this agent does not hold is waited for as long as it may learn it from others; then it is an
- * error that names the oldest epoch it has, or, once the stream has begun, its end with an event
- * `trimmed`.
+ * `GET /v1/watch?from=EPOCH`: ring records as server-sent events, in order and without gaps or
+ * duplicates. An event's ID is its epoch, so a client can resume. If this agent lacks a record, the
+ * stream waits while the record may still be fetched from peers. After that, the client gets an
+ * error with the oldest available epoch or, if the stream has begun, a final `trimmed` event.
  *
- * A recovery gives epochs again that the lost majority had used. Whoever has seen those is told the
- * records from there on once more, with the next `generation`.
+ * A recovery reuses epochs that the lost majority had used. A client that has seen those epochs
+ * receives the records from that point again, with the next `generation`.
  */
 import type { ServerResponse } from 'node:http'
 import { describe } from '../../cluster/plan/stages.js'
@@ -23,22 +22,25 @@ import {
   reasonsJson,
 } from '../../cluster/record/record-reasons.js'
 
-/** The last record that a watcher has. In its stead a number is the first epoch that it wants. */
+/**
+ * The last record that a watcher has received. APIs that also accept a number treat it as the first
+ * epoch to send.
+ */
 interface WatchPlace {
   readonly epoch: number
-  /** How many recoveries there had been. */
+  /** The number of recoveries before that record. */
   readonly generation: number
 }
 
 /**
- * The id of an event: the epoch, with a zero before it for each recovery. So an id still is the number of its epoch, for
- * every program that reads it as one, and for agents of earlier releases.
+ * Formats the epoch with one leading zero per recovery. Clients and older agents that parse the ID
+ * as a number still get the epoch.
  */
 function idOf({ epoch, generation }: WatchPlace): string {
   return '0'.repeat(generation) + String(epoch)
 }
 
-/** undefined: it is no id of a record. */
+/** Parses an event ID. Returns undefined if it is invalid. */
 export function placeOf(id: string): WatchPlace | undefined {
   const epoch = Number(id)
   const [zeros = ''] = /^0*(?=\d)/.exec(id) ?? []
@@ -46,14 +48,13 @@ export function placeOf(id: string): WatchPlace | undefined {
   return isEpoch ? { epoch, generation: zeros.length } : undefined
 }
 
-/** What a node holds of the chain. */
+/** The ring records that the node has, and whether it is still fetching older ones. */
 type Held = Pick<RingView, 'history' | 'recalls'>
 
 export class RecordStream extends Listeners {
   private readonly journal: Journal
   private readonly ring: () => Held
 
-  /** @param most programs that follow them at a time */
   constructor(journal: Journal, ring: () => Held, most?: number) {
     super(undefined, most)
     this.journal = journal
@@ -61,10 +62,10 @@ export class RecordStream extends Listeners {
   }
 
   /**
-   * Begins to answer, where there is a ring.
+   * Starts streaming. The caller must have checked that a ring exists.
    *
-   * @param after undefined: the record that is acted on
-   * @returns the oldest epoch that is kept here, where the stream cannot begin with an earlier one; else undefined
+   * @param after where to start, or undefined for the current record
+   * @returns the oldest available epoch if the requested one has been trimmed, otherwise undefined
    */
   serve(response: ServerResponse, after: WatchPlace | number | undefined): number | undefined {
     const held = this.ring()
@@ -84,7 +85,7 @@ export class RecordStream extends Listeners {
     return undefined
   }
 
-  /** @returns the last record that the watcher has */
+  /** @returns the watcher's new position */
   private goOn(response: ServerResponse, last: WatchPlace | number): WatchPlace | number {
     const held = this.ring()
     const [next, oldest] = [nextAfter(last, held), held.history[0]?.record.epoch ?? 0]
@@ -96,22 +97,28 @@ export class RecordStream extends Listeners {
   }
 }
 
-/** The epoch that follows: for whoever has a record from before a recovery that may be an earlier one. */
+/**
+ * Returns the next epoch to send. It can go backwards if the watcher's last record predates a
+ * recovery.
+ */
 function nextAfter(last: WatchPlace | number, { history }: Held): number {
-  // The first record has the epoch 1.
+  // Epochs start at 1.
   if (typeof last === 'number') return Math.max(1, last)
   const recovered = history.find(({ record }) => record.generation > last.generation)
   return Math.min(last.epoch + 1, recovered?.record.epoch ?? Infinity)
 }
 
-/** What an agent tells that holds these records. None if it lacks some, or knows nothing of a recovery yet. */
+/**
+ * Returns the records to send next. Empty if the history has a gap, or has not yet reached the
+ * watcher's generation.
+ */
 function recordsAfter(last: WatchPlace | number, held: Held): readonly EncodedRecord[] {
   const { history, recalls } = held
   const next = nextAfter(last, held)
   const generation = typeof last === 'number' ? 0 : last.generation
   const [oldest] = history
   if (oldest === undefined || next < oldest.record.epoch) return []
-  // The recovery may have begun with one of the records that are still to come.
+  // The recovery may have started at an older record that is still being fetched.
   if (recalls && typeof last === 'object' && oldest.record.generation > generation) return []
   return history.filter(({ record }) => record.epoch >= next && record.generation >= generation)
 }
@@ -120,7 +127,10 @@ function recordText(sealed: EncodedRecord): string {
   return `id: ${idOf(sealed.record)}\nevent: record\ndata: ${JSON.stringify(recordOf(sealed))}\n\n`
 }
 
-/** The intents that a record decides. It gives the reasons of those that it refuses in the same order. */
+/**
+ * Lists the change requests that this record decides. The record stores the reasons for rejections
+ * in the same order.
+ */
 function decidedIn(record: RingRecord) {
   const unused = readReasons(record).filter(({ outcome }) => outcome !== 'done')
   return record.settled
@@ -131,7 +141,7 @@ function decidedIn(record: RingRecord) {
     })
 }
 
-/** A record as JSON; tokens are counted, /v1/ring has them. */
+/** Tokens are only counted. `/v1/ring` lists them. */
 function recordOf({ record, digest }: EncodedRecord) {
   const { epoch, parent, generation, features, committee, locks } = record
   return {

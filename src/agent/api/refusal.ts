@@ -1,13 +1,14 @@
 /**
- * Every error of the API: `{ error: { code, message, next } }`, the code stable, `next` what to do
- * about it. An error may quote what it refuses, but does not send a megabyte of it back.
+ * The API's error format: `{ error: { code, message, next } }`, with a stable code and a suggested
+ * next step. Messages may quote the rejected input, so they are truncated.
  */
 import { manualStep, sayAll, toldStep, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
 import { HttpAnswer } from './answer.js'
 
 /**
- * Most characters of a sentence, and of one quote or unquoted word in it: a batch has an error for each of its rows.
+ * Length limits for a message and for each word or quoted string in it. They matter because a batch
+ * can return one error per row.
  */
 const SENTENCE = 2000
 const PART = 100
@@ -17,9 +18,9 @@ export interface ErrorBody {
     readonly code: string
     readonly message: string
     readonly next: string
-    /** The same as values, where it has some. */
+    /** `next` in structured form, if available. */
     readonly steps?: readonly AdvisedStep[]
-    /** Of a write that may have been done: a client that repeats it gives this stamp. */
+    /** The timestamp of a write that may have been applied. The client passes it when retrying. */
     readonly stamp?: string
   }
 }
@@ -33,7 +34,7 @@ export function errorBody(
   if (typeof next === 'string') return { error: { ...said, next: brief(next) } }
   if (next instanceof StructuredMessage) {
     const text = brief(next.text)
-    // The step gives the CLI the commands as values.
+    // The step carries the commands in structured form, for the CLI.
     const steps = text === next.text ? { steps: [toldStep(manualStep(next))] } : {}
     return { error: { ...said, next: text, ...steps } }
   }
@@ -44,7 +45,7 @@ function brief(sentence: string): string {
   return cut(sentence, SENTENCE).replace(/"(?:[^"\\]|\\.)*"|\S+/g, (part) => cut(part, PART))
 }
 
-/** The beginning and the end tell most of what it is. */
+/** Keeps the start and the end, which usually identify the text best. */
 function cut(text: string, most: number): string {
   if (text.length <= most) return text
   const half = most / 2
@@ -61,8 +62,8 @@ export function refuse(
 }
 
 /**
- * @param lack what cannot be for that reason
- * @param next what to do, if it is not to found a ring
+ * @param lack what is impossible without a ring, to complete the message
+ * @param next the next step; by default, to bootstrap a ring
  */
 export function ringless(
   lack: string,
@@ -72,6 +73,6 @@ export function ringless(
   return refuse(409, 'ring.none', message, next)
 }
 
-/** People also type a change while the ring is still being founded, and then only have to wait. */
+/** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
 const FOUND = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
     exists.`

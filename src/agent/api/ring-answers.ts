@@ -1,7 +1,7 @@
 /**
- * `GET /v1/status`, `/v1/ring`, `/v1/endpoints` and `/v1/ranges`: what is owned, of one keyspace where one is
- * named. `?replication=` says how many copies it keeps, while no record does; `?epoch=` asks for the ring
- * as it was.
+ * `GET /v1/status`, `/v1/ring`, `/v1/endpoints` and `/v1/ranges`: token ownership, optionally for
+ * one keyspace. `?replication=` supplies the replication of a keyspace that is not in the ring
+ * record, and `?epoch=` selects a past ring.
  */
 import { sayAll, toldStep } from '../../base/advice.js'
 import { sentence } from '../../base/sentence.js'
@@ -22,7 +22,6 @@ import type { graveCounter } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import { HttpAnswer } from './answer.js'
 
-/** What is asked of a request here, by its query. */
 interface Question {
   readonly keyspace?: string
   readonly replication?: string
@@ -50,7 +49,10 @@ export function serveStatus(
   })
 }
 
-/** Since when a node is seen as it is, and where its API answers; null where that is not known. */
+/**
+ * Returns when the member entered its current liveness state, and its API address. Each is null if
+ * unknown.
+ */
 function standingOf(member: MemberView | undefined) {
   return {
     since: member === undefined ? null : new Date(member.since).toISOString(),
@@ -83,7 +85,6 @@ export function serveRanges(question: Question, sources: ApiSources) {
   )
 }
 
-/** Of a keyspace, which must be named. */
 function ofKeyspace<T>(
   question: Question,
   sources: ApiSources,
@@ -122,7 +123,10 @@ function withKeyspace<T>(
     : refused('keyspace.refused', sentence(read.says), '')
 }
 
-/** The record of an epoch, as far as this agent keeps the past; without one the present record. */
+/**
+ * Returns the record of an epoch from this agent's history, or the current record if `epoch` is
+ * undefined.
+ */
 function recordAt(
   epoch: string | undefined,
   sources: ApiSources,
@@ -137,7 +141,7 @@ function recordAt(
   return refuse(410, 'history.trimmed', message, newest ? kept : 'There is no ring yet.')
 }
 
-/** A guess at its copies would look like an answer. */
+/** Fails instead of assuming a replication factor, because a guess would look authoritative. */
 function unknownKeyspace(name: string, names: readonly string[]): HttpAnswer {
   const near = nearest(name, names)
   const next =
@@ -145,7 +149,7 @@ function unknownKeyspace(name: string, names: readonly string[]): HttpAnswer {
   return refused('keyspace.refused', `Unknown keyspace ${JSON.stringify(name)}.`, next)
 }
 
-/** The bytes of `key` as UTF-8, or of `hex`. */
+/** Returns `key` encoded as UTF-8, or `hex` decoded. */
 function keyOf({ key, hex }: KeyQuestion): Uint8Array | HttpAnswer {
   if (hex === undefined && key !== undefined) return encodeUtf8(key)
   if (hex !== undefined && key === undefined && /^([0-9a-f]{2})*$/i.test(hex))

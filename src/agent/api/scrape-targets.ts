@@ -1,6 +1,6 @@
 /**
- * `GET /v1/sd`: where the metrics of all agents are, as Prometheus' `http_sd` reads it. Those that are
- * down stay in it: that a target does not answer is what its `up` is for.
+ * `GET /v1/sd`: the metrics endpoints of all agents, in the format of Prometheus `http_sd`. Agents
+ * that are down stay listed, so that Prometheus reports them through `up`.
  */
 import { isLoopback, isSameHost, splitAddress } from '../../base/address.js'
 import { known } from '../../base/assert.js'
@@ -8,16 +8,19 @@ import { SCHEME_FACT } from '../../client/address.js'
 import type { GossipView } from '../../gossip/view.js'
 import { apiOf } from './api-fact.js'
 
-/** A group of `http_sd`, here of one agent. */
+/** An `http_sd` target group with a single agent. */
 interface ScrapeTarget {
   readonly targets: readonly string[]
   readonly labels: Readonly<Record<string, string>>
 }
 
 interface Asker {
-  /** It asks from this host, so it reaches agents that listen on loopback alone. */
+  /** The scraper runs on this host, so it can reach agents that listen only on loopback. */
   readonly isNear: boolean
-  /** Over HTTPS: then all agents are taken to speak it, also those that do not say so. */
+  /**
+   * The scraper used HTTPS. All agents are then assumed to use HTTPS, even if their metadata omits
+   * it.
+   */
   readonly isSecure: boolean
 }
 
@@ -27,7 +30,7 @@ export function scrapeTargets(
 ): ScrapeTarget[] {
   const self = known(
     members.find((member) => member.self),
-    'oneself among the members',
+    'the local member',
   )
   return members
     .filter(({ gone }) => gone === null)
@@ -38,7 +41,7 @@ export function scrapeTargets(
       if (host === undefined || (isLoopback(host) && !isHere)) return []
       const isHttps = isSecure || facts.some(({ key }) => key === SCHEME_FACT)
       const scheme = isHttps ? { __scheme__: 'https' } : {}
-      // Not `node`, which is a label of metrics that tell of another one.
+      // The label is `agent`, because `node` is used by metrics that describe another node.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]
     })
 }

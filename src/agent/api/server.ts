@@ -1,4 +1,4 @@
-/** The server of the API. */
+/** Opens and closes the HTTP API's listeners. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -23,41 +23,44 @@ import { closePort, closeServer, createServer, type WebServer } from './web-serv
 export interface Api {
   /** HOST:PORT, or `unix:PATH`. */
   readonly address: Address
-  /** The addresses at which it listens: two for `localhost`, else one. */
+  /** Two for `localhost` (IPv4 and IPv6), otherwise one. */
   readonly posts: readonly ListeningAddress[]
   readonly certificate: Certificate | undefined
   /**
-   * Refuses further requests, and resolves once those before are answered, or have had their time.
-   * Streams go on.
+   * Rejects new requests, and resolves when those in flight have finished or timed out. Streams
+   * stay open.
    */
   retire(): Promise<void>
   /** Resolves once the port is free. */
   close(): Promise<void>
 }
 
-/** Longest that answers are waited for: an operation lasts less where its client says nothing else. */
+/** How long to wait for requests in flight. It exceeds the default timeout of an operation. */
 const ANSWERS: Millis = 5000
-/** How long an agent that stops still tells new clients to ask another one, before its port is closed. */
+/** How long a stopping agent keeps its port open to send new clients to another agent. */
 const LAST_CALL: Millis = 100
 
 export interface ApiOptions {
-  /** Names by which the API may be asked, beside those of this host. */
+  /** Accepted host names, in addition to those of this machine. */
   readonly names?: readonly string[]
-  /** Whether programs, unlike pages, may ask by any other name too, unless the API listens on loopback. */
+  /** Whether non-browser clients may use any host name, unless the API listens on loopback. */
   readonly anyName?: boolean
-  /** Without it no token is asked for. */
+  /** If undefined, authentication is disabled. */
   readonly access?: Access | undefined
-  /** Without it the API speaks plain HTTP. */
+  /** If undefined, the API uses plain HTTP. */
   readonly certificate?: Certificate | undefined
-  /** Whether another port is tried where this one is taken, also by another worker of `node:cluster`. */
+  /**
+   * Whether the caller tries another port if this one is taken, even by another `node:cluster`
+   * worker.
+   */
   readonly isFree?: boolean
 }
 
 /**
- * Listens at once, so that a port that is taken shows before anything else was done; requests wait
- * for `sources`.
+ * Listens immediately, so that a port conflict is detected early in startup. Requests wait until
+ * `sources` resolves.
  *
- * @throws {OperatorError} when the address cannot be bound
+ * @throws {OperatorError} if the address cannot be bound
  */
 export async function openApi(
   place: ApiPlace,
@@ -67,7 +70,7 @@ export async function openApi(
   const { names = [], anyName = false, isFree = false, access, certificate } = options
   if ('path' in place) {
     certificate?.close()
-    // No browser reaches a Unix socket, so there are no names of hosts to check.
+    // Browsers cannot reach a Unix socket, so host names need no check.
     const door = new ApiDoor(sources, undefined, { access })
     const server = door.add()
     await listenAtPath(server, place.path, 'api')
@@ -83,7 +86,7 @@ export async function openApi(
   const door = new ApiDoor(sources, hosts, { access, certificate })
   const server = door.add()
   const bound = await listenOn(server, numeric, port, 'api', isFree || port === 0)
-  // The name stands for two addresses; a host without IPv6 has only the one.
+  // `localhost` also listens on ::1. A failure is ignored, because the host may lack IPv6.
   const posts = [postOf(server, numeric, bound)]
   if (host.toLowerCase() === 'localhost' && numeric !== '::1') {
     const twin = door.add()
@@ -107,20 +110,20 @@ function postOf(server: WebServer, host: string, port: number): ListeningAddress
   }
 }
 
-/** The routes of one agent behind one port or two, which begin and end together. */
+/** Serves an agent's routes on one or two listeners, which start and stop together. */
 class ApiDoor {
   private readonly sources: Promise<ApiSources>
   private readonly hosts: PermittedHosts | undefined
   private readonly guards: Pick<ApiOptions, 'access' | 'certificate'>
   private routes: Promise<RequestHandler> | undefined
-  /** Answers under way. */
+  /** The number of requests being handled. */
   private answers = 0
-  /** Resolves once there are none any more; undefined as long as nobody waits for that. */
+  /** Resolves when no request is in flight. Created when draining starts. */
   private quiet: Deferred<void> | undefined
-  /** Servers, each with what bounds its connections; one or two. */
+  /** One or two servers, each with its connection limiter. */
   private readonly servers = new Map<WebServer, Reception>()
 
-  /** @param hosts undefined where no browser comes */
+  /** @param hosts undefined if no browser can reach the listener */
   constructor(
     sources: Promise<ApiSources>,
     hosts: PermittedHosts | undefined,
@@ -131,7 +134,7 @@ class ApiDoor {
     this.guards = guards
   }
 
-  /** Makes the server for one more address. */
+  /** Creates the HTTP server for one more address. */
   add(): WebServer {
     const server = this.guards.certificate?.serve() ?? createServer()
     const answer = (request: IncomingMessage, response: ServerResponse): void =>
@@ -140,7 +143,7 @@ class ApiDoor {
     return server
   }
 
-  /** @see Api.retire */
+  /** Rejects new requests and waits for those in flight. */
   async retire(): Promise<void> {
     this.dismiss()
     if (this.answers > 0) this.quiet ??= deferred()
@@ -161,7 +164,8 @@ class ApiDoor {
         routesOver(agent, this.hosts, this.guards.access),
       )
       const routes = await this.routes
-      // Its client may have gone while the agent started: nothing would end the lock or stream that it asked for.
+      // The client may have disconnected while the agent was starting. A lock or stream opened for
+      // it now would leak.
       if (!response.destroyed) await routes.handle(request, response)
     } catch (error) {
       fail(request, response, error)

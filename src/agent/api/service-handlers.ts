@@ -1,4 +1,4 @@
-/** Requests about services that run beside agents. */
+/** The `/v1/services` routes: list, register and deregister services, and report their health. */
 import { joinAddress } from '../../base/address.js'
 import { listed } from '../../base/listed.js'
 import { command, msg } from '../../base/message.js'

@@ -1,6 +1,6 @@
 /**
- * `GET /v1/snapshot`: keyspaces, settings and all rows of the cluster as lines of JSON, for
- * `murmur snapshot`. The last line counts the rows: without it the snapshot is not whole.
+ * `GET /v1/snapshot`: the cluster's keyspaces, settings and rows as JSON lines, for
+ * `murmur snapshot`. A closing line has the row count. A snapshot without it is incomplete.
  */
 import { command, msg, setting } from '../../base/message.js'
 import { isWritten } from '../../rows/store/guard.js'
@@ -15,15 +15,19 @@ import { refuse, ringless } from './refusal.js'
 import type { ApiSources } from './sources.js'
 import { HttpAnswer } from './answer.js'
 
-/** Keeps a byte order mark at the beginning of a key: without it this would be the key of another row. */
+/** Preserves a leading byte order mark. Stripping it would produce the key of a different row. */
 const KEY = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Milliseconds after which something is sent, though only deleted rows were read: only then is a client missed that has gone. */
+/**
+ * Send something at least this often, even while reading only tombstones, because only a write
+ * detects a disconnected client.
+ */
 const QUIET = 10_000
 
 /**
- * @param partial whether rows may be missing because nodes are away, or have damaged them
- * @param tellsShort whether a line may follow the end: released commands take the last line of the answer for the end
+ * @param partial whether to accept missing rows, due to unavailable nodes or corruption
+ * @param tellsShort whether a line that lists incomplete keyspaces may follow the row count. Older
+ *   CLIs expect the count to be the last line.
  */
 export function serveSnapshot(
   sources: ApiSources,
@@ -38,7 +42,7 @@ export function serveSnapshot(
       msg`Use an agent that is a ring member;
       ${command('status')} lists them.`,
     )
-  // An agent that may not join, since it lacks --kv, knows the record all the same.
+  // An agent that cannot join because it lacks --kv still knows the ring record.
   if (snapshots === undefined && keepsRows(record, sources)) {
     const message =
       'This agent cannot take a snapshot of the data, because its key-value store is not enabled.'
@@ -54,7 +58,7 @@ export function serveSnapshot(
     const next = 'Start those nodes, or pass --partial to accept an incomplete snapshot.'
     return refuse(503, 'snapshot.partial', message, next)
   }
-  /** The labels of keyspaces with a row that too few nodes can read. */
+  /** Labels of keyspaces in which some row is readable on too few nodes. */
   const damaged = new Set<string>()
   const rows = snapshots?.rowsOf(there, partial ? (label) => damaged.add(label) : undefined) ?? []
   const head = {
@@ -64,7 +68,8 @@ export function serveSnapshot(
     epoch: record.epoch,
     members: record.members.length,
     away: lacking,
-    // Also those that this node counts for only because rows may be missing.
+    // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
+    // snapshot may be partial.
     short: partial ? (snapshots?.holders(record, false).short ?? []) : [],
     keyspaces: record.keyspaces.map(({ name, replication }) => {
       return { name, replication: optionsOf(replication) }
@@ -80,7 +85,7 @@ function keepsRows({ members }: RingRecord, sources: ApiSources): boolean {
   return members.some(({ hostId }) => kept.get(hostId) === 'kv')
 }
 
-/** The options of a replication, as the change that creates a keyspace takes them. */
+/** Converts a replication to the options that a keyspace creation accepts. */
 function optionsOf(replication: Replication): Readonly<Record<string, string>> {
   if (replication.kind === 'simple') return { replication_factor: factorText(replication.factor) }
   return Object.fromEntries(
@@ -95,7 +100,7 @@ async function* piecesOf(
   damaged: Iterable<string>,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
-  // At once, so that no space stands before it.
+  // Send the header immediately, so that no keepalive space precedes it.
   yield utf8.encode(`${JSON.stringify(head)}\n`)
   let text = ''
   let count = 0
@@ -108,7 +113,7 @@ async function* piecesOf(
         text += line
       }
       if (text.length < PIECE && monotonic() - sentAt < QUIET) continue
-      // A line of JSON may begin with spaces.
+      // Leading spaces in a JSON line are harmless.
       yield utf8.encode(text || ' ')
       text = ''
       sentAt = monotonic()
@@ -122,7 +127,10 @@ async function* piecesOf(
   yield utf8.encode(text)
 }
 
-/** `[KEYSPACE, KEY, VALUE]`, and `"base64"` behind a value that is no text; nothing of deleted rows. */
+/**
+ * Formats `[KEYSPACE, KEY, VALUE]`, with a fourth element `"base64"` for a binary value. Returns
+ * undefined for deleted rows.
+ */
 function lineOf(entry: Entry, record: RingRecord): string | undefined {
   const row = readRow(entry)
   const keyspace = keyspaceLabelled(record, row?.keyspace ?? '')

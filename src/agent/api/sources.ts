@@ -1,6 +1,6 @@
 /**
- * What the API reads and does: the agent as its routes see it. Everything here is asked at the
- * moment of a request.
+ * The interface through which API routes read and control the agent. All values are read at request
+ * time.
  */
 import type { AdvisedRefusal } from '../../base/advice.js'
 import type { NodeCommand } from '../../cluster/node.js'
@@ -27,87 +27,104 @@ import type { Readiness } from '../health/readiness.js'
 /** How an agent can be stopped. */
 export type StopHow = 'leave' | 'drain' | 'now'
 
-/** What an operator did or tried. */
+/** An audit entry for an operator's request, whether or not it succeeded. */
 export interface OperatorAction {
-  /** The name of the token. */
+  /** The name of the API token. */
   readonly by: string
   readonly request: string
   readonly requestId: string
   readonly wish: string
-  /** Of HTTP. */
+  /** HTTP status code. */
   readonly status: number
 }
 
-/** For how long one PostgreSQL was the primary of a database; times in epoch milliseconds. */
+/**
+ * A period in which one PostgreSQL instance was a database's primary. Times are in epoch
+ * milliseconds.
+ */
 export interface PrimaryTerm {
-  /** Of Patroni; undefined in what an earlier release has stored. */
+  /** The Patroni namespace. Undefined in terms stored by older versions. */
   readonly namespace?: string | undefined
   readonly database: string
   readonly primary: string
-  /** The id of the node whose agent its Patroni asks. */
+  /** The node whose agent the primary's Patroni uses. */
   readonly host: HostId
   readonly since: number
   readonly until: number | null
-  /** When it was heard last, where it ended by silence. */
+  /** If the term ended by timeout, the time of the last contact. */
   readonly heard: number | null
 }
 
 export interface ApiSources {
   view(): GossipView
-  /** The record that the node acts on, undefined before there is one. */
+  /** The current ring record, or undefined if there is none yet. */
   record(): EncodedRecord | undefined
-  /** All that it holds of the chain. */
+  /** The node's full ring state, including past records. */
   ring(): RingView
-  /** Why this agent is not in the ring that others have, where it knows more than its node. */
+  /**
+   * Why this agent has not joined the existing ring, for reasons that the node's state does not
+   * show.
+   */
   readonly outside?: () => Finding | undefined
   evidence(hostId: HostId): readonly Evidence[]
-  /** What became of the last connection that was tried to where a member says it is. */
+  /** The result of the last connection attempt to a member's advertised address. */
   knock(hostId: HostId): Knock | undefined
   readiness(): Readiness
   readonly locks: AgentLocks
-  /** Groups whose parts the program of this agent shares with others. */
+  /** The shard groups that this agent's application takes part in. */
   groups(): readonly Pick<SharedGroup, 'group' | 'own' | 'taken'>[]
   readonly journal: Journal
   readonly log: Pick<Log, 'say' | 'writes'>
   readonly settings: LiveSettings
   readonly lockTtl: number
-  /** Most programs that follow events at a time, and as many the records of the ring. */
+  /** Limit on event stream subscribers and, separately, on ring record subscribers. */
   readonly streams: number
   /** Absent without --kv. */
   readonly kv?: KeyValue | undefined
-  /** The store in another process that it serves. Absent without --own-data. */
+  /** The external store that this agent serves. Absent without --own-data. */
   readonly ownStore?: StoreReplica | undefined
-  /** As `AgentDataPlane.cleaned`; null where no rows are kept. */
+  /**
+   * The epoch up to which obsolete ranges have been deleted, or null if the agent stores no rows.
+   */
   cleaned(): number | null
-  /** Has copies compared before their turn, see `RepairNow`. Absent where none are kept. */
+  /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly hasten?: RepairNow['hasten'] | undefined
   /** Reads all rows of the cluster. Absent without --kv. */
   readonly snapshots?: Snapshots | undefined
-  /** The services of all agents, and those of this one. */
+  /** The cluster's service catalogue and this agent's own services. */
   readonly services: ServiceSources
-  /** Totals of sockets, streams and the disk since the start. */
+  /** Socket, stream and disk counters since startup. */
   traffic(): readonly Counter[]
-  /** Gives the node a command. @returns why it was refused; undefined when it was not */
+  /**
+   * Submits a command to the node.
+   * @returns the reason if it was rejected, otherwise undefined
+   */
   command(command: NodeCommand): AdvisedRefusal | undefined
-  /** Adds seeds. */
   meet(seeds: readonly string[]): void
-  /** An operator has asked for a change, with a token. */
+  /** Records an authenticated operator request. */
   operated(deed: OperatorAction): void
-  /** Of the databases that Patroni keeps here, the newest of each first. @throws {LockError} */
+  /**
+   * The primary terms of the databases that Patroni manages, newest first per database.
+   *
+   * @throws {LockError}
+   */
   primaries(): Promise<readonly PrimaryTerm[]>
-  /** The databases that take no writes, where a Patroni asks this agent. @param outage why its store does not answer */
+  /**
+   * Findings about databases that accept no writes, if Patroni uses this agent.
+   * @param outage why Patroni's store is unavailable
+   */
   readonly unwritable?: (outage: Finding<string> | undefined) => readonly Finding[]
-  /** Another PostgreSQL takes writes. */
+  /** Reports that a database has a new primary. */
   succeeded(succession: EventDetails['database.primary']): void
-  /** The store of Patroni is nearly full; undefined: it is not any more. */
+  /** Reports that Patroni's store is nearly full, or clears that finding if given undefined. */
   filled(finding: Finding | undefined): void
-  /** Begins to stop. */
+  /** Starts stopping the agent, without waiting for it. */
   stop(how: StopHow): void
-  /** When the certificate of the API ends, in epoch milliseconds; undefined for plain HTTP. */
+  /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */
   certificateEnd?(): number | undefined
-  /** The path of the agent's keyring; undefined where it has none. */
+  /** The path of the agent's keyring, if it has one. */
   readonly keyring?: string | undefined
-  /** Whether that is the keyring in its data directory, which it changes itself. */
+  /** Whether the keyring is the one in the data directory, which the agent manages itself. */
   readonly ownKeys?: boolean
   readonly release: string
   /** Seconds since the agent was started. */

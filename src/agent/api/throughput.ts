@@ -1,28 +1,30 @@
 /**
- * How many rows requests this agent answered, and how long they took: the last ten minutes for the dashboard,
- * all since the start for Prometheus. Slots of time are cleared when a request finds them old, so nothing
- * runs while nobody asks.
+ * Counts and latencies of row requests: the last ten minutes for the dashboard, and totals since
+ * startup for Prometheus. Old time slots are cleared lazily, so no timer is needed.
  */
 import type { Millis } from '../../base/machine.js'
 
-/** Of requests about rows. */
 export type Kind = 'read' | 'write'
 
-/** The time that one slot counts. */
 const SLOT: Millis = 10_000
-/** Slots of ten minutes. */
+/** Ten minutes in total. */
 const SLOTS = 60
 
-/** Upper bounds of latencies in milliseconds, 1 and 1.5 times each power of two: a third of an error at most. */
+/**
+ * Upper bounds of the latency buckets: 1 and 1.5 times each power of two, so the error is at most a
+ * third.
+ */
 export const BOUNDS: readonly Millis[] = Array.from(
   { length: 28 },
   (_, i) => (1 << Math.floor(i / 2)) * (i % 2 === 0 ? 0.5 : 0.75),
 )
 
 interface Series {
-  /** Requests by slot and latency; the last bucket is for those beyond all bounds. */
+  /**
+   * Request counts by slot and latency bucket. The last bucket counts requests above all bounds.
+   */
   readonly buckets: Uint32Array[]
-  /** Since the start. */
+  /** Request counts by latency bucket since startup. */
   readonly all: number[]
   seconds: number
 }
@@ -30,15 +32,15 @@ interface Series {
 export class Throughput {
   private readonly series: Readonly<Record<Kind, Series>> = { read: empty(), write: empty() }
   private readonly now: () => Millis
-  /** Number of the newest slot that was used, counted from the clock's zero. */
+  /** The newest slot used, numbered from the clock's zero. */
   private newest = 0
 
-  /** @param now a clock that never goes back */
+  /** @param now a monotonic clock */
   constructor(now = () => performance.now()) {
     this.now = now
   }
 
-  /** Counts the answer to a request that began at `from`. */
+  /** Records the completion of a request that began at `from`. */
   answered(kind: Kind, from: Millis): void {
     const now = this.now()
     const slot = this.turn(now)
@@ -51,7 +53,7 @@ export class Throughput {
     this.series[kind].seconds += (now - from) / 1000
   }
 
-  /** The last ten minutes, oldest first; the last slot is not over yet. */
+  /** Returns the last ten minutes, oldest slot first. The last slot is still being filled. */
   recent() {
     const slot = this.turn(this.now())
     const of = (kind: Kind) => {
@@ -71,7 +73,7 @@ export class Throughput {
     return { slotSeconds: SLOT / 1000, reads: of('read'), writes: of('write') }
   }
 
-  /** Since the start, by kind: how many took at most each bound, and all of them together. */
+  /** Returns a cumulative histogram since startup for each kind of request. */
   totals(): readonly { kind: Kind; atMost: readonly number[]; count: number; seconds: number }[] {
     return (['read', 'write'] as const).map((kind) => {
       const { all, seconds } = this.series[kind]
@@ -81,7 +83,10 @@ export class Throughput {
     })
   }
 
-  /** @returns the slot of this moment; those between the last request and now are empty */
+  /**
+   * Clears the slots that have expired since the last call.
+   * @returns the index of the current slot
+   */
   private turn(now: Millis): number {
     const current = Math.floor(now / SLOT)
     for (let i = Math.max(this.newest + 1, current - SLOTS + 1); i <= current; i++)
@@ -96,8 +101,8 @@ function empty(): Series {
 }
 
 /**
- * A quantile of latencies, interpolated between the bounds of its bucket as by `histogram_quantile` of Prometheus;
- * null where nothing was counted.
+ * Interpolates within a bucket, like `histogram_quantile` in Prometheus. Returns null if there are
+ * no samples.
  */
 function quantile(buckets: readonly number[], part: number): Millis | null {
   const count = buckets.reduce((a, b) => a + b, 0)

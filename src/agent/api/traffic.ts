@@ -1,4 +1,4 @@
-/** The totals of sockets, streams and disk under the names that metrics give them. */
+/** Socket, stream and disk counters under their metric names. */
 import type { Counter } from '../system/counter.js'
 import type { ApiSources } from './sources.js'
 import type { Datagrams } from '../net/datagrams.js'

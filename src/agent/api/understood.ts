@@ -1,7 +1,7 @@
 /**
- * What a request asks for, and whom. Requests that change something, or touch rows, are carried out as they were
- * meant or not at all: a condition, a parameter or a field that is not known here is refused by its name. Routes that
- * only read ignore what they do not know.
+ * Strict validation of requests. A request that changes state or accesses rows is rejected if it
+ * has an unknown condition, parameter or field, because ignoring one could change its meaning.
+ * Other read-only routes ignore unknown input.
  */
 import type { IncomingMessage } from 'node:http'
 import { sentence } from '../../base/sentence.js'
@@ -17,11 +17,11 @@ export interface Target {
   readonly query: URLSearchParams
 }
 
-/** Of these letters none means anything else in a URL, so the path of such a target is the target itself. */
+/** Matches a target without special URL characters, which needs no parsing. */
 const PLAIN = /^\/[\w/:@=,+~-]*$/
 const NO_QUERY = new URLSearchParams()
 
-/** The path of a request, and the parameters behind it; undefined for what is no URL. */
+/** Splits a request target into path and query. Returns undefined if it is not a valid URL. */
 export function readTarget(text: string): Target | undefined {
   if (PLAIN.test(text)) return { path: text, query: NO_QUERY }
   try {
@@ -32,7 +32,7 @@ export function readTarget(text: string): Target | undefined {
   }
 }
 
-/** A part of a path as it was meant; undefined where it is no UTF-8. */
+/** Decodes percent-encoding. Returns undefined if the result is not valid UTF-8. */
 export function decoded(text: string): string | undefined {
   if (!text.includes('%')) return text
   try {
@@ -42,7 +42,7 @@ export function decoded(text: string): string | undefined {
   }
 }
 
-/** Headers that make a write depend on something, or say that it is a part. */
+/** Headers that make a write conditional or partial. None is supported. */
 const CONDITIONS = [
   'if-match',
   'if-none-match',
@@ -52,7 +52,7 @@ const CONDITIONS = [
   'content-range',
 ] as const
 
-/** The refusal, undefined for what is understood. */
+/** Returns an error response if the path, headers or query contain something unsupported. */
 export function misunderstood(
   declared: Declared,
   { method, headers }: Pick<IncomingMessage, 'method' | 'headers'>,
@@ -78,7 +78,7 @@ export function misunderstood(
   return strange === undefined ? undefined : unknownName('parameter', strange, known)
 }
 
-/** Of a body that may hold these fields alone. */
+/** Returns an error response if the body has a field that is not in `known`. */
 export function strangeField(body: unknown, known: readonly string[] = []): HttpAnswer | undefined {
   const fields = typeof body === 'object' && body !== null ? Object.keys(body) : []
   const field = fields.find((name) => !known.includes(name))
@@ -99,7 +99,10 @@ function refused(what: string, next: string): HttpAnswer {
   return refuse(400, 'request.unknown', sentence(what), sentence(next))
 }
 
-/** The refusal of a request that is meant for another agent, or for another cluster; see `src/client/meant.ts`. */
+/**
+ * Returns an error response if the request's headers name another agent or cluster. See
+ * `src/client/meant.ts`.
+ */
 export function refusedAsMeant(
   { [MEANT_HOST]: host, [MEANT_CLUSTER]: cluster }: IncomingMessage['headers'],
   sources: ApiSources,

@@ -1,4 +1,4 @@
-/** The server of Node for HTTP, and its end, which cuts nobody off. */
+/** Node's HTTP server, and a graceful shutdown that does not drop accepted connections. */
 import type { Server } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import { Server as PortServer } from 'node:net'
@@ -8,17 +8,17 @@ import type { Millis } from '../../base/machine.js'
 export type WebServer = Server | SecureServer
 
 /**
- * Not by an import: that reads each export of `node:http`, of which some load `fetch` from Node 22 on. It takes 12 MiB of
- * every agent.
+ * Not an `import`, which would evaluate every export of `node:http`. From Node 22 on, some of those
+ * load `fetch`, which costs 12 MiB per agent.
  */
 export const { createServer, maxHeaderSize } = process.getBuiltinModule('node:http')
 
-/** How long a server that is closed still answers those who are connected. */
+/** How long a closed server keeps serving existing connections. */
 const LAST_ANSWERS: Millis = 100
-/** Most connections that the system keeps waiting, as Node asks it to. */
+/** Node's default length of the kernel's accept queue. */
 const WAITING = 511
 
-/** Closes the port alone. `server.close()` also ends connections on which nothing is asked at the moment. */
+/** Closes only the listening socket. `server.close()` would also close idle connections. */
 export function closePort<Web extends WebServer>(server: Web): Web {
   PortServer.prototype.close.call(server)
   return server
@@ -32,7 +32,7 @@ export async function closeServer(server: WebServer): Promise<void> {
 }
 
 async function end(server: WebServer): Promise<void> {
-  // On a busy machine the time is over before what has come is read.
+  // On a busy machine the timer can fire before pending input is read, so let I/O run first.
   await turn()
   await turn()
   server.close()
@@ -40,8 +40,8 @@ async function end(server: WebServer): Promise<void> {
 }
 
 /**
- * Connections are taken one a turn. Those that still wait would be cut off with the port, and their
- * clients not know whether they were heard.
+ * Node accepts one connection per tick. Closing the port would reset those still queued, and their
+ * clients could not know whether the request was processed.
  */
 async function emptied(server: WebServer): Promise<void> {
   let came = true

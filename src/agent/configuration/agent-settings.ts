@@ -1,7 +1,7 @@
 /**
- * The types of the settings that a program passes to `configurationOf`. The compiler refuses a name or value that is
- * mistyped in the program, and lets pass what is only known when the program runs, such as variables of the environment:
- * `configurationOf` checks these itself.
+ * Types of the settings that an application passes to `configurationOf`. The compiler rejects
+ * misspelled literal names and values. Values known only at runtime, such as environment variables,
+ * pass the compiler and are validated by `configurationOf`.
  */
 import type {
   ChoiceSetting,
@@ -25,8 +25,8 @@ type ValueOf<S extends Setting, Text> = S extends NumberSetting
         : string | number
 
 /**
- * Some settings by name; docs/settings.md has them all. `Text` is `string` where a program passes text that is only known
- * when it runs.
+ * Agent settings by name, as listed in docs/settings.md. `Text` is `string` if the application
+ * passes strings that are known only at runtime.
  */
 export type AgentSettings<Text extends string = never> = {
   readonly [Key in keyof TableWithAliases]?: ValueOf<TableWithAliases[Key], Text> | undefined
@@ -46,14 +46,17 @@ type Usual = {
     : Name | DocumentedName<Name, (typeof ownSettings)[Name]>
 }[keyof typeof ownSettings]
 
-/** The settings that an editor offers for completion. A program may pass the rare ones too. */
+/** The settings that an editor offers for completion. Rare settings are accepted too. */
 export type UsualSettings = Pick<AgentSettings, Usual>
 
 /**
- * `string` for text that is only known when the program runs, and `never` for text that stands in the program: `tokens:
- * 'many'` is then an error of the compiler.
+ * `string` for a value known only at runtime, and `never` for a string literal. This makes
+ * `tokens: 'many'` a compile error.
  */
 export type RuntimeText<Text extends string> = string extends Text ? Text : never
 
-/** `T` if its keys are only known when the program runs, as after `JSON.parse`, and `never` if they stand in the program. */
+/**
+ * `T` if its keys are known only at runtime, as after `JSON.parse`, and `never` if they are
+ * literals.
+ */
 export type RuntimeKeys<T> = string extends keyof T ? T : never

@@ -1,4 +1,7 @@
-/** How an agent comes to its cluster with an empty data directory, in a sentence that does not found a second ring. */
+/**
+ * Advice for operators on how to rejoin a cluster with an empty data directory, without
+ * bootstrapping a second ring by accident.
+ */
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
@@ -19,19 +22,21 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Configuration } from './configuration.js'
 import { OperatorError } from '../failure.js'
 
-/** What an agent was told that says how it comes to its cluster. */
+/** The settings that determine how an agent finds its cluster. */
 type Given = Pick<Configuration, 'dataDir' | 'seeds' | 'join' | 'keyring' | 'new'> &
   Partial<Pick<Configuration, 'ephemeral'>>
 
-/** The ring to which a host belonged until now. */
+/** What is known about the ring that this host belonged to. */
 export interface Former {
-  /** Where a few other members are reached; none: it founds its ring again. Absent where nobody knows. */
+  /**
+   * Addresses of a few other members. Empty if there are none, so that the agent bootstraps again.
+   * Absent if unknown.
+   */
   readonly others?: readonly Address[]
-  /** The node whose place the agent takes, where that may still be a member. */
+  /** The node to replace, if the old node may still be a ring member. */
   readonly as?: string
 }
 
-/** Addresses of other members in one command. */
 const SEEDS = 3
 
 export function formerOf(record: RingRecord | undefined, hostId: HostId): Former {
@@ -41,21 +46,27 @@ export function formerOf(record: RingRecord | undefined, hostId: HostId): Former
   return { others: others.slice(0, SEEDS), ...(own && { as: calledIn(record, own) }) }
 }
 
-/** Where an agent keeps keys that it was given by a code, or has made itself. */
+/**
+ * Returns the path of the keyring that the agent generates itself or receives through a join token.
+ */
 export function ownKeyring(dataDir: string): string {
   return join(dataDir, 'keyring')
 }
 
 /**
- * For a data directory of no more use. It is kept beside the new one: nobody knows yet whether the others have all that
- * is in it, and it shows that the host belongs to a cluster (`lone-founder.ts`).
+ * Returns the steps to replace an unusable data directory. The old one is moved aside, not deleted:
+ * it may hold data that no other node has, and it shows that the host belongs to a cluster (see
+ * `lone-founder.ts`).
  */
 export function startAnew(given: Given, former: Former = {}): AdvisedStep[] {
   const emptied: AdvisedStep = { do: 'run', argv: away(given.dataDir) }
   return [...(given.ephemeral === true ? [] : [emptied]), comeBack(given, former)]
 }
 
-/** The same where the agent runs, and others may need what it has until they are back. */
+/**
+ * Like `startAnew`, for a running agent. It must first be stopped safely, because its peers may
+ * depend on its data.
+ */
 export function renewedHere(
   given: Given,
   record: RingRecord | undefined,
@@ -67,10 +78,13 @@ export function renewedHere(
   return [{ do: 'stop', node, why }, ...startAnew(given, former)]
 }
 
-/** How the name of a folder begins that has what a mounted disk held before. */
+/** Name prefix of the subdirectory that receives the old contents of a mounted data directory. */
 export const AWAY = 'away'
 
-/** Moves a directory out of the way. One that is itself a mounted disk, as in a container, cannot be moved. */
+/**
+ * Returns a shell command that moves the data directory aside. A mount point, as in a container,
+ * cannot be moved, so its contents go into a subdirectory instead.
+ */
 function away(dataDir: string): string[] {
   const path = resolve(dataDir)
   const isMounted = existsSync(path) && statSync(path).dev !== statSync(dirname(path)).dev
@@ -79,18 +93,21 @@ function away(dataDir: string): string[] {
   for (let i = 2; existsSync(target); i++) target = `${base}-${i}`
   if (!isMounted) return ['mv', path, target]
   const others = ['-mindepth', '1', '-maxdepth', '1', '!', '-name', `${AWAY}*`]
-  // That folder is the disk's own, and only root may move it.
+  // `lost+found` belongs to the file system, and only root may move it.
   others.push('!', '-name', 'lost+found')
   const move = `mkdir "$1" && find -H "$0" ${others.map(shellWord).join(' ')} -exec mv -t "$1" {} +`
   return ['sh', '-c', move, path, target]
 }
 
-/** Flags are put into the words of the operator. Agents that have seeds, or still have their code, need no others. */
+/**
+ * Returns the step that restarts the agent with the settings needed to rejoin. An agent that has
+ * seeds or a join token normally needs no further address.
+ */
 export function comeBack(given: Given, { others, as }: Former = {}): AdvisedStep {
   const { seeds, join: code, keyring, dataDir } = given
   const isAlone = others?.length === 0
   const isKnown = isAlone || code !== ''
-  // The key of the cluster goes with the data directory.
+  // A managed keyring is lost with the data directory, so a new join token is needed.
   const needsCode = !isKnown && (keyring === ownKeyring(dataDir) || (!others && seeds.length === 0))
   const needsSeeds = !isKnown && !needsCode && seeds.length === 0
   const flags = [
@@ -109,25 +126,27 @@ export function comeBack(given: Given, { others, as }: Former = {}): AdvisedStep
 
 const LEFT_OUT = manualStep(msg`Remove ${setting('replace')}`)
 
-/** What the data directory holds of the node. */
+/** The node state found in the data directory. */
 interface Before {
   readonly restored: { readonly hostId: HostId } | null
   readonly restoredRing: Pick<RestoredRing, 'record'>
-  /** Its votes or its rows were found to be an earlier copy of themselves. */
+  /** The disk is stale: its votes or rows were rolled back to an earlier state. */
   readonly isEarlier: boolean
 }
 
 /**
- * Why `--replace` has no effect on this agent, which is the member itself, or knows no cluster; undefined where it may have one, or had it.
+ * Explains why `--replace` is ignored: it names this node itself, or the agent knows no cluster.
+ * Returns undefined if the setting may take effect or already has.
  *
- * @throws {OperatorError} replace.itself where its disk is an earlier copy: as before it would not vote, nor give rows
+ * @throws {OperatorError} replace.itself if it names this node and the disk is stale, because the
+ *   node could neither vote nor serve rows
  */
 export function uselessReplace(
   configuration: Given & Pick<Configuration, 'replace'>,
   { restored, restoredRing: { record }, isEarlier }: Before,
 ): { readonly reason: MessageText; readonly steps: readonly AdvisedStep[] } | undefined {
   const { replace, dataDir, seeds, join: code } = configuration
-  // `--new` refuses it.
+  // With `--new`, a separate check rejects `--replace`.
   if (replace !== '' && record === null && seeds.length === 0 && code === '' && !configuration.new)
     return {
       reason: msg`${setting('replace')} is ignored until a member contacts this node: neither
@@ -138,10 +157,10 @@ export function uselessReplace(
   const isMeant = ({ name, hostId }: Pick<RecordMember, 'name' | 'hostId'>): boolean =>
     replace === name || replace === hostId
   if (!own || !isMeant(own)) return undefined
-  // It has taken the place of a node of its own name, and the flag still stands in its settings.
+  // The node has already replaced one with the same name, and the flag was left in its settings.
   if (record.record.banned.some((each) => each.as === 'replaced' && isMeant(each))) return undefined
   const is = `the data directory ${dataDir} belongs to ${own.name} itself`
-  // What the only member has is nowhere else.
+  // A sole member is exempt, because its data exists nowhere else.
   if (isEarlier && record.record.members.length > 1)
     throw new OperatorError(
       'replace.itself',

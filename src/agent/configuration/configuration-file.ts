@@ -1,7 +1,7 @@
 /**
- * Reads a configuration file, YAML or JSON by its ending; whatever is wrong with it comes back as
- * one sentence. Names are taken as they were written: a rack 1.10 is not the rack 1.1, though YAML
- * and JSON would read a number.
+ * Reads a YAML or JSON configuration file, and reports any problem as a single sentence. Text
+ * settings keep their literal spelling: rack 1.10 is not rack 1.1, although the parser reads both
+ * as the same number.
  */
 import { errorCodes, errorText } from '../../base/thrown.js'
 import { agentSettings } from './settings.js'
@@ -9,21 +9,21 @@ import { beginningOf, invisibleIn, textOf } from '../../client/text-file.js'
 
 export type ReadFile = (path: string) => Promise<string | Uint8Array>
 
-/** Most bytes of a configuration file: ten times what all settings with a thousand seeds take. */
+/** Ten times the size of a file with every setting and a thousand seeds. */
 export const CONFIGURATION_BYTES = 256 * 1024
 
 type Values = Readonly<Record<string, unknown>>
 
 export interface FileContent {
   readonly values?: Values
-  /** What released builds read instead, by setting: numbers where names were asked for. */
+  /** By setting, the value that older versions read because they parsed text as a number. */
   readonly misread?: Readonly<Record<string, string>>
-  /** What is wrong with the file as a whole. */
+  /** A problem with the file as a whole. */
   readonly problem?: string
   readonly warning?: string
 }
 
-/** Reads one byte more than a file may have, so that a longer one shows. */
+/** Reads one byte beyond the size limit, to detect an oversized file. */
 export const readConfiguration: ReadFile = (path) => beginningOf(path, CONFIGURATION_BYTES + 1)
 
 export async function readConfigurationFile(
@@ -51,7 +51,8 @@ export async function readConfigurationFile(
 async function contentOf(path: string, text: string): Promise<FileContent> {
   const { documentOf, valueOf } = await import('./yaml-text.js')
   const isJson = /\.json$/i.test(path)
-  // JSON is YAML too, but for tabs in odd places; there the numbers are taken as numbers.
+  // JSON is valid YAML except for some uses of tabs. Such files fall back to `JSON.parse`, which
+  // does not keep the spelling of numbers.
   const document = documentOf(text)
   if (isJson) JSON.parse(text)
   const [error] = document.errors
@@ -68,7 +69,7 @@ async function contentOf(path: string, text: string): Promise<FileContent> {
     : { values: withoutSelf(values) }
 }
 
-/** Puts what was written in the place of what was read, wherever a name is asked for. */
+/** Replaces the parsed value of each text setting with its literal spelling in the file. */
 function named(values: Values, written: unknown): FileContent {
   const texts = isMapping(written) ? written : {}
   const misread: Record<string, string> = {}
@@ -91,7 +92,7 @@ function unreadable(path: string, error: unknown): string {
   return `${path}: cannot read the file: ${why}`
 }
 
-/** Makes `config` an unknown name in a file: nobody would read the further file that it names. */
+/** Renames the key `config` so that it is reported as unknown: files cannot include other files. */
 function withoutSelf(values: Values): Values {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) =>

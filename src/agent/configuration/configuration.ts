@@ -1,7 +1,7 @@
 /**
- * Where an agent's settings come from: a file, then the environment, then flags, each winning over
- * the one before. The answer is either all values, frozen, or every problem at once, each with its
- * place.
+ * Loads an agent's settings. Flags override environment variables, which override the configuration
+ * file. The result is either a frozen configuration or a list of all problems, each with its
+ * source.
  */
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -20,43 +20,42 @@ import { originsOf, type Origins } from './origins.js'
 import { agentSettings, ownSettings } from './settings.js'
 
 /**
- * What an agent is started with. The protocol's numbers are those of the profile where none was
- * given.
+ * The validated settings of an agent. Protocol parameters that are not set come from the profile.
  */
 export interface Configuration extends Values<typeof ownSettings> {
   readonly gossip: GossipSettings
   readonly ring: RingSettings
-  /** Where the values came from. */
+  /** The source of each value. */
   readonly origins: Origins
   /**
-   * Where the API listens if it cannot at `api`; '' where that was meant for this agent. MURMUR_API says
-   * whom commands ask, and released builds listened there.
+   * The address to use if the API cannot listen at `api`, or '' for none. It is set if `api` came
+   * from MURMUR_API, which is meant for CLI commands but which older versions also listened on.
    */
   readonly apiElse: string
 }
 
-/** Settings that are ready to be used, or all that is wrong with them. */
+/** The result of loading settings: a configuration, or all problems found. */
 export type Loaded =
   | {
       readonly kind: 'settled'
       readonly configuration: Configuration
-      /** One sentence each: what was taken, and is perhaps not what was meant. */
+      /** One sentence for each value that was accepted but may be a mistake. */
       readonly warnings: readonly string[]
-      /** Names as released builds read them, where they read others, by setting. */
+      /** By setting, the value that older versions would have read, if it differs. */
       readonly misread: Readonly<Record<string, string>>
     }
-  /** One sentence each, with its place: a flag, a variable, or a key of the file. */
+  /** One sentence per problem, naming its flag, variable or key in the file. */
   | { readonly kind: 'refused'; readonly problems: readonly string[] }
 
 /** Where settings are read from. */
 export interface Sources {
   /**
-   * Values as given on the command line or by a program, by setting name (`dataDir`); undefined is
-   * not given.
+   * Values from the command line or the application, by setting name (`dataDir`). Undefined means
+   * not set.
    */
   readonly flags: Readonly<Record<string, unknown>>
   readonly env: Readonly<Record<string, string | undefined>>
-  /** How the file is read; only called when one is named. */
+  /** Reads the configuration file. Called only if one is named. */
   readonly readFile: ReadFile
 }
 
@@ -101,7 +100,7 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
     ...(asked && { api: { variable: ASKED } }),
   }
   const configuration = settled(given, { usual: 'flag', of }, asked ? elsewhere : '')
-  // No error, for released builds took it, and agents on one machine do reach each other so.
+  // Only a warning: released versions accept this, and it works between agents on one machine.
   if (/^(0\.0\.0\.0|\[::\]):/.test(configuration.advertise))
     warnings.push(
       msg`Other hosts cannot reach the advertised address ${configuration.advertise}. Set
@@ -111,8 +110,10 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
 }
 
 /**
- * The defaults with some values replaced, for embedding. The compiler refuses a name or a value that
- * is mistyped; what only shows when it runs is thrown. @throws {RangeError} naming every problem
+ * Builds a configuration for an embedded agent from the defaults and the given settings. Misspelled
+ * literal names and values are compile errors.
+ *
+ * @throws {RangeError} listing every invalid setting
  *
  * @example
  *   configurationOf({ name: 'worker-1', dataDir: './data', seeds: ['10.0.0.2:7946'], api: 'off' })
@@ -160,14 +161,17 @@ function placed(problem: Problem, place: (key: string) => string): string {
 
 interface FromEnvironment {
   readonly env: Given
-  /** Those values that came in quotes, with them: released builds took the quotes for a part of a name. */
+  /**
+   * The values that were quoted, with their quotes. Older versions treated the quotes as part of
+   * the value.
+   */
   readonly quoted: Readonly<Record<string, string>>
 }
 
-/** Text in quotes, which a shell takes off and `docker --env-file` leaves. */
+/** Matches a quoted value. A shell strips the quotes, but `docker --env-file` does not. */
 const QUOTED = /^(["'])(.*)\1$/
 
-/** An empty variable counts as none. */
+/** Empty variables are treated as unset. */
 function fromEnvironment(variables: Sources['env']): FromEnvironment {
   const env: Record<string, string> = {}
   const quoted: Record<string, string> = {}
@@ -180,10 +184,10 @@ function fromEnvironment(variables: Sources['env']): FromEnvironment {
   return { env, quoted }
 }
 
-/** The variable that says which agent the commands of `murmur` ask. */
+/** The variable that selects the agent for CLI commands. */
 const ASKED = 'MURMUR_API'
 
-/** The value of MURMUR_API, if an agent could listen there: see `apiElse`. */
+/** Returns MURMUR_API if it is a valid listen address. See `apiElse`. */
 function askedIn(variables: Sources['env']): string | undefined {
   const value = (variables[ASKED] ?? '').replace(QUOTED, '$2')
   return value === '' || ownSettings.api.problem(value) !== undefined ? undefined : value
@@ -200,14 +204,13 @@ function variableNamed(key: string): string {
   return VARIABLES.get(key) ?? environmentName(key)
 }
 
-/** Settings that name a place on the disk. */
 const PATHS = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
   setting.kind === 'text' && setting.path === true ? [key] : [],
 )
 
 /**
- * `~` is the home folder, as in a shell, which leaves it alone behind `=` and in files. Where an
- * earlier build has made a folder that is really called `~`, that folder is meant.
+ * Expands a leading `~`, which shells do not do after `=` or in files. If a path literally named
+ * `~` exists, as older versions could create, it is used unchanged.
  */
 function homed(path: unknown, warn: (text: string) => void = () => undefined): unknown {
   if (typeof path !== 'string' || !/^~(\/|$)/.test(path)) return path
@@ -221,26 +224,29 @@ function homed(path: unknown, warn: (text: string) => void = () => undefined): u
 }
 
 /**
- * What Kubernetes and Docker set for a service of any name that begins with `murmur`: MURMUR_PORT,
- * MURMUR_API_SERVICE_HOST, MURMUR_DATA_PORT_7946_TCP_ADDR.
+ * Matches the variables that Kubernetes and Docker set for a service whose name begins with
+ * `murmur`: MURMUR_PORT, MURMUR_API_SERVICE_HOST, MURMUR_DATA_PORT_7946_TCP_ADDR.
  */
 const OF_SERVICES =
   /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/
 
 /**
- * Variables that are no settings: the token of a lock, which `murmur lock` gives to the command that it
- * runs (that may be an agent), and the token that commands show to agents.
+ * Variables that are not agent settings: the fencing token that `murmur lock` passes to its command
+ * (which may be an agent), and the CLI's API token and address.
  */
 const OF_COMMANDS: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, ASKED]
 
-/** Settings that released builds lack. They started beside the likes of these variables, so those only warn. */
+/**
+ * Variables that older versions do not know. Those versions start despite near misses of these
+ * names, so a near miss is only a warning.
+ */
 const LATER: readonly string[] = [
   ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
   ...['logFile', 'logSize', 'logAge', 'logKeep'],
   ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
 ].map(variableNamed)
 
-/** Variables that nearly name a setting; all others are left alone. */
+/** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
 function misspelt(env: Sources['env']): Readonly<Record<'refused' | 'warned', string[]>> {
   const names = [...VARIABLES.values()]
   const [refused, warned]: [string[], string[]] = [[], []]

@@ -1,6 +1,6 @@
 /**
- * Settings of one agent that are changed while it runs. They last until it ends: it begins again with
- * those of its configuration.
+ * Settings that can be changed while an agent runs. Changes are not persisted: a restart returns to
+ * the configured values.
  */
 import {
   documentedName,
@@ -19,7 +19,10 @@ export const liveSettings = {
 
 type Live = Values<typeof liveSettings>
 
-/** Puts each setting into force; undefined where this agent has no part that the setting is about. */
+/**
+ * For each setting, the function that applies it, or undefined if this agent lacks the affected
+ * component.
+ */
 export type Followers = {
   readonly [Name in keyof Live]: ((value: Live[Name]) => void) | undefined
 }
@@ -29,7 +32,7 @@ export class LiveSettings {
   private readonly followers: Followers
   private now: Live
 
-  /** @param started the values with which the agent was started */
+  /** Takes the values from startup, which are also the ones restored by a reset. */
   constructor({ logLevel, copyRate }: Live, followers: Followers) {
     this.started = { logLevel, copyRate }
     this.followers = followers
@@ -48,8 +51,8 @@ export class LiveSettings {
   }
 
   /**
-   * @param given the new value; undefined: the one with which the agent was started
-   * @returns why the value is refused; undefined where it is in force now
+   * @param given the new value, or undefined to restore the value from startup
+   * @returns the reason if the value is rejected, otherwise undefined
    */
   set(name: string, given: string | undefined): string | undefined {
     const keys = this.list().map((each) => each.name)

@@ -1,6 +1,6 @@
 /**
- * Where each setting came from, so that a message names what its reader can change: a flag, a variable, a
- * key of the configuration file, or a key of the object that a program gave.
+ * Tracks where each setting came from, so that messages can name what the user has to change: a
+ * flag, a variable, a key in the configuration file, or an option passed by the application.
  */
 import { manualStep } from '../../base/advice.js'
 import {
@@ -12,14 +12,14 @@ import {
 import { shellWord } from '../../base/shell-word.js'
 import { OperatorError } from '../failure.js'
 
-/** A flag of `murmur agent`, a variable, the file, or the object of a program. */
+/** A flag of `murmur agent`, an application's option, an environment variable or a file. */
 type Origin = 'flag' | 'program' | { readonly variable: string } | { readonly file: string }
 
-/** Where settings came from. */
+/** The sources of an agent's settings. */
 export interface Origins {
-  /** How a setting is named that nobody gave. */
+  /** The form in which messages name a setting that was not set. */
   readonly usual: 'flag' | 'program'
-  /** By setting; a default is not among them. */
+  /** The origin of each explicitly set value. Defaults have no entry. */
   readonly of: Readonly<Record<string, Origin>>
 }
 
@@ -79,7 +79,10 @@ function quoteForYaml(value: string): string {
   return shellWord(value) === value ? value : JSON.stringify(value)
 }
 
-/** An operator's mistake in the words of whoever made it; anything else as it is. */
+/**
+ * Re-renders an `OperatorError` with each setting spelled the way the user gave it. Other errors
+ * are returned unchanged.
+ */
 export function errorInWordsOf(origins: Origins, error: unknown): unknown {
   if (!(error instanceof OperatorError)) return error
   const { code, cause } = error

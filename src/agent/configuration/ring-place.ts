@@ -1,6 +1,6 @@
 /**
- * Where an agent stands, as its settings say. A member of the ring does not change that by a
- * restart: its ranges were placed by it, and rows lie where the record says.
+ * Checks a node's datacenter, rack and token count at startup. A ring member cannot change them by
+ * restarting, because its ranges were assigned from them.
  */
 import { hostname } from 'node:os'
 import * as v from 'valibot'
@@ -17,20 +17,20 @@ export const RingPlaceShape = v.object({ dc: v.string(), rack: v.string(), token
 export type RingPlace = Readonly<v.InferOutput<typeof RingPlaceShape>>
 
 interface Before {
-  /** null where the node is new. */
+  /** Null for a new node. */
   readonly restored: { readonly hostId: HostId } | null
   readonly restoredRing: Pick<RestoredRing, 'record'>
-  /** What the settings said at the last start, where that is known. */
+  /** The node manifest, with the placement configured at the last start if that is known. */
   readonly witness: { readonly place?: RingPlace | undefined } | undefined
 }
 
 const SETTINGS = ['dc', 'rack', 'tokens'] as const
 
 /**
- * Refuses what was changed since the last start, and nothing else: a member that had disagreed with
- * the ring before agents remembered this goes on, and the doctor names it.
+ * Rejects only settings that changed since the last start and differ from the ring record. A member
+ * whose settings already disagreed with the ring may start, and the doctor reports it.
  *
- * @param address where others reach this agent
+ * @param address this agent's advertised address
  * @throws {OperatorError} place.changed
  */
 export function checkRingPlace(
@@ -54,7 +54,7 @@ export function checkRingPlace(
   throw owner === undefined ? refusal(given, held, changed) : exchanged(member, owner)
 }
 
-/** With the place of the other one, copies that belong into two racks would be in one. */
+/** Running with swapped directories could put replicas that belong in two racks into one. */
 function exchanged({ name }: RecordMember, owner: RecordMember): OperatorError {
   return new OperatorError(
     'place.changed',
@@ -84,10 +84,13 @@ function refusal(
   )
 }
 
-/** Characters of the name of a host: a name has 64 bytes, and copies on one machine add a number. */
+/**
+ * A node name may have 64 bytes. This leaves room for the number that tells instances on one
+ * machine apart.
+ */
 const MOST = 60
 
-/** What people call a node: by default as its host. */
+/** Returns the configured node name, or else the host name. */
 export function nameOf({ name }: { readonly name: string }): string {
   return name || hostname().slice(0, MOST)
 }

@@ -1,25 +1,36 @@
-/** A service as settings name it: `web:8080`, `web:10.0.0.7:8080`, `web:8080 http=/health tag=blue text.version=3`. */
+/**
+ * Parses the `service` setting: `web:8080`, `web:10.0.0.7:8080`,
+ * `web:8080 http=/health tag=blue text.version=3`.
+ */
 import * as v from 'valibot'
 import { joinAddress } from '../../base/address.js'
 import { wishes, type ServiceWish } from '../../client/wishes.js'
 
-/** A service and how it is checked. The command is for those who start the agent: no request may give one. */
+/**
+ * A service and its health check. Only the agent's settings may specify a `command`, never an API
+ * request.
+ */
 export interface ServiceSetting extends ServiceWish {
   readonly command?: string | undefined
-  /** Seconds after which one that does not come up is told of no more, as those ask who register at Consul's port. */
+  /**
+   * Deregisters the service after it has been unhealthy for this many seconds. Set through the
+   * Consul-compatible API.
+   */
   readonly forget?: number | undefined
 }
 
-/** The id of a service for which nobody gives one: as settings name it, so two at different hosts are two. */
+/**
+ * The default ID has the form used in settings. It includes the host, so that instances on
+ * different hosts stay distinct.
+ */
 export function idOf({ name, host, port }: Pick<ServiceWish, 'name' | 'host' | 'port'>): string {
   return `${name}:${host === undefined ? port : joinAddress(host, port)}`
 }
 
-/** Words that may stand behind a service. */
 const WORDS =
   'http=/PATH, https=/PATH, command=COMMAND, heartbeat=SECONDS, every=SECONDS, tag=TAG and text.NAME=TEXT'
 
-/** @returns the problem with the text as a string */
+/** @returns the service, or an error message */
 export function readService(text: string): ServiceSetting | string {
   const [, name = '', host, port, rest = ''] =
     /^([^\s:]*):(?:(\S+):)?(\d+)(?: +(.*))?$/s.exec(text.trim()) ?? []

@@ -1,6 +1,6 @@
 /**
- * Every setting of an agent, declared once: from here come the flags, the variables, the keys of
- * the file and `--help`. The protocol's own numbers stand beside them under the same names.
+ * The single declaration of every agent setting. Flags, environment variables, configuration file
+ * keys and `--help` are all generated from it.
  */
 import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
@@ -12,7 +12,7 @@ import { gossipSettings } from '../../gossip/settings.js'
 import { readService } from './service-text.js'
 import { isCode, readJoinCode } from '../keys/join-code.js'
 
-/** What is asked of an agent beside the protocol's numbers. */
+/** The agent's settings, excluding gossip and ring protocol parameters. */
 export const ownSettings = {
   name: {
     kind: 'text',
@@ -48,7 +48,8 @@ export const ownSettings = {
     kind: 'list',
     single: true,
     shape: 'NAME:PORT',
-    // Commands have commas, as in `check_load -w 5,4,3`.
+    // Split only at commas that precede another service, because commands can contain commas:
+    // `check_load -w 5,4,3`.
     between: /\n|,(?=\s*(?:(?:\d[\d-]*)?[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i,
     default: [],
     problem: (value) => {
@@ -165,7 +166,7 @@ export const ownSettings = {
     shape: 'HOST:PORT',
     default: '127.0.0.1:7980',
     problem: apiProblem,
-    // MURMUR_API says whom commands ask; it is read too, where nothing else says it.
+    // MURMUR_API selects the agent for CLI commands. The agent uses it only as a fallback.
     variable: 'MURMUR_AGENT_API',
     why:
       "Address of the HTTP API; unix:PATH for a socket open to the agent's user and group; off " +
@@ -400,7 +401,8 @@ export const ownSettings = {
   lockTtl: {
     kind: 'number',
     unit: 'ms',
-    // A node that stands still for longer is called down, and loses its locks by that: more would only delay the others.
+    // A node that pauses for longer than this is marked down and loses its locks anyway, so a
+    // higher default would only delay failover.
     default: 5000,
     min: 2000,
     max: 60_000,
@@ -476,14 +478,14 @@ export const ownSettings = {
   },
 } as const satisfies Declarations
 
-/** The whole table; the protocol's numbers are left out of `--help`. */
+/** All settings, including the protocol parameters, which `--help` omits. */
 export const agentSettings = {
   ...ownSettings,
   ...rare(gossipSettings),
   ...rare(ringSettings),
 }
 
-/** Splits what follows `srv:`; undefined for any other seed. */
+/** Returns the name after `srv:`, or undefined for any other kind of seed. */
 export function srvName(seed: string): string | undefined {
   return /^srv:((?:_[A-Za-z0-9-]+\.){2}[A-Za-z0-9._-]+)$/.exec(seed)?.[1]
 }
@@ -494,20 +496,22 @@ export type ApiPlace =
   /** A Unix socket. */
   | { readonly path: string }
 
-/** Reads HOST:PORT, also within a URL, or `unix:PATH`; undefined for anything else. */
+/** Parses HOST:PORT, optionally as a URL, or `unix:PATH`. Returns undefined for anything else. */
 export function apiPlace(text: string): ApiPlace | undefined {
-  // Without a slash `unix` is the name of a host: `unix:7980`.
+  // Without a slash, `unix` is a host name, as in `unix:7980`.
   const path = /^unix:(.*\/.*)$/.exec(text)?.[1]
   if (path !== undefined) return { path }
   return splitAddress(text.replace(/^https?:\/\//, '').replace(/\/$/, ''))
 }
 
-/** The path in `unix:PATH`; undefined for other engines. */
+/** Returns the path in `unix:PATH`, or undefined for other storage engines. */
 export function socketIn(engine: string): string | undefined {
   return /^unix:(.+)$/.exec(engine)?.[1]
 }
 
-/** Longest path that every Unix takes: `sun_path` has 104 bytes on BSD and macOS, with a zero at its end. */
+/**
+ * The portable limit: `sun_path` has 104 bytes on BSD and macOS, including the terminating zero.
+ */
 const SOCKET_PATH_BYTES = 103
 
 function socketPathProblem(path: string): string | undefined {
@@ -537,7 +541,7 @@ function apiProblem(value: string): string | undefined {
   return 'path' in place ? socketPathProblem(place.path) : undefined
 }
 
-/** Never repeats what was given: it may be a code with one letter too few. */
+/** The message never echoes the value, which may be an almost complete secret. */
 function codeProblem(value: string): string | undefined {
   return value === '' || !isCode(value) || readJoinCode(value) !== undefined
     ? undefined
@@ -555,7 +559,7 @@ function seedProblem(value: string): string | undefined {
   return addressProblem(value)
 }
 
-/** The same settings, marked as rare: `--help` leaves them out. */
+/** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */
 function rare<D extends Declarations>(table: D): D {
   const copies = Object.entries(table).map(([key, setting]): [string, Setting] => [
     key,

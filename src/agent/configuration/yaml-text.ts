@@ -1,17 +1,18 @@
 /**
- * YAML and JSON that people write, within bounds that no such file comes near: a parser takes memory and
- * stack by what the text says, and a hundred thousand brackets would end the process.
+ * Parses YAML and JSON with limits on nesting and aliases that no real configuration approaches.
+ * Without them, 100,000 nested brackets would crash the process.
  */
 import { Lexer, parseDocument, Parser, type Document } from 'yaml'
 import { DEEPEST, isTooDeep, TOO_DEEP } from '../../base/json.js'
 import { errorText } from '../../base/thrown.js'
 
-/** Most places that aliases may stand for: nobody repeats more by hand. */
+/** Far more alias expansions than a handwritten file needs. */
 const ALIASES = 100
 
 /**
- * @param options `failsafe` takes all values for text, as they were written
- * @throws {TypeError} where it is nested too deeply; what else is wrong stands in its `errors`
+ * @param options the `failsafe` schema reads every value as literal text
+ * @throws {TypeError} if the nesting is too deep. Other problems are reported in the document's
+ *   `errors`.
  */
 export function documentOf(text: string, options: { schema?: 'failsafe' } = {}): Document {
   const parser = new Parser()
@@ -23,14 +24,14 @@ export function documentOf(text: string, options: { schema?: 'failsafe' } = {}):
   return parseDocument(text, options)
 }
 
-/** @throws {TypeError} where its aliases stand for too much, or for what they are part of */
+/** @throws {TypeError} if aliases expand too far or refer to their own container */
 export function valueOf(document: Document): unknown {
   try {
     const value: unknown = document.toJS({ maxAliasCount: ALIASES })
     if (isTooDeep(value)) throw new TypeError(TOO_DEEP)
     return value
   } catch (error) {
-    // A few lines of aliases of aliases stand for gigabytes.
+    // A few lines of nested aliases can expand to gigabytes ("billion laughs").
     if (!errorText(error).startsWith('Excessive alias')) throw error
     throw new TypeError(
       `the YAML aliases expand to more than ${ALIASES} values; replace them with literal values`,

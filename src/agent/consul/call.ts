@@ -1,4 +1,4 @@
-/** Requests in Consul's form: what they ask for, and how they are refused. */
+/** Helpers for parsing Consul API requests and building their responses and errors. */
 import { parsedJson } from '../../base/json.js'
 import type { Millis } from '../../base/machine.js'
 import { HttpAnswer } from '../api/answer.js'
@@ -7,17 +7,17 @@ import { decoded } from '../api/understood.js'
 /** A request to Consul's API. */
 export interface ConsulCall {
   readonly method: string
-  /** As it came, with its percent-encoding. */
+  /** Still percent-encoded. */
   readonly path: string
   readonly query: URLSearchParams
   readonly body: Uint8Array
-  /** Aborts when the caller is gone. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal
 }
 
-/** Why a request is refused. Consul's clients show the message. */
+/** A rejected request. Consul clients display the message. */
 export class ConsulRefusal extends Error {
-  /** Those by which Patroni is not misled: see `listener.ts`. */
+  /** Limited to the codes that Patroni interprets correctly. See `listener.ts`. */
   readonly status: 400 | 404 | 500 | 501
 
   constructor(status: ConsulRefusal['status'], message: string) {
@@ -36,7 +36,7 @@ export function json(value: unknown): HttpAnswer {
   return new HttpAnswer(200, JSON.stringify(value))
 }
 
-/** What goes with the answer to a question that may wait for a change. */
+/** The response headers of an endpoint that supports blocking queries. */
 export function indexed(index: number): Readonly<Record<string, string>> {
   return {
     'x-consul-index': String(index),
@@ -56,10 +56,10 @@ export function unsupported(what: string): ConsulRefusal {
   return new ConsulRefusal(501, message)
 }
 
-/** What any request may have: a token, and a datacenter, for a ring has one store for all of its datacenters. */
+/** Accepted on every request. `dc` does not affect the key store, which all datacenters share. */
 const COMMON = ['token', 'dc']
 
-/** Refuses unknown parameters: without what they ask for, the request would do something else. */
+/** Rejects unknown parameters, because ignoring one would change the meaning of the request. */
 export function checkQuery({ method, path, query }: ConsulCall, known: readonly string[]): void {
   for (const name of query.keys())
     if (![...COMMON, ...known].includes(name))
@@ -74,14 +74,17 @@ export function numberIn(query: URLSearchParams, name: string): number | undefin
   return Number(text)
 }
 
-/** Yes or no, in the words of Go. */
+/** Parses a boolean in the spellings that Go accepts. */
 export function flagIn(query: URLSearchParams, name: string): boolean {
   const text = query.get(name) ?? ''
   if (/^(1|t|true|0|f|false)$/i.test(text)) return /^[1t]/i.test(text)
   throw new ConsulRefusal(400, `Invalid ${name}: expected ${name}=true or ${name}=false`)
 }
 
-/** The fields of an object or of a body, by their names in lower case: Consul ignores the case, and what is null. */
+/**
+ * Returns the fields of an object or JSON body with lowercase names and without nulls, because
+ * Consul ignores case and null values.
+ */
 export function lowered(given: unknown): Readonly<Record<string, unknown>> {
   const read = given instanceof Uint8Array ? parsedJson(Buffer.from(given).toString()) : given
   const fields = Object.entries(typeof read === 'object' && read !== null ? read : {})
@@ -91,7 +94,7 @@ export function lowered(given: unknown): Readonly<Record<string, unknown>> {
 
 const UNITS: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 
-/** The milliseconds of a duration in Go's form, such as 9.8s or 1m30s. */
+/** Converts a Go duration, such as 9.8s or 1m30s, to milliseconds. */
 export function spanOf(text: string): Millis {
   if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text))
     throw new ConsulRefusal(

@@ -1,6 +1,6 @@
 /**
- * The part of Consul's API that Patroni uses, answered as Consul answers it. Any other request is refused
- * before it does anything, with a sentence that names what is not supported.
+ * The subset of Consul's KV and session API that Patroni uses. Any other request is rejected
+ * without side effects, with a message that names the unsupported feature.
  */
 import { randomUUID } from 'node:crypto'
 import * as v from 'valibot'
@@ -23,23 +23,23 @@ import {
 } from './document.js'
 import { Unavailable, type Registry } from './registry.js'
 
-/** The bounds that Consul has for the TTL of a session. */
+/** The same TTL limits as in Consul. */
 const TTL_LEAST: Millis = 10_000
 const TTL_MOST: Millis = 86_400_000
-/** Nanoseconds in a millisecond: Go writes durations in nanoseconds. */
+/** Go serializes durations in nanoseconds. */
 const NANOS = 1_000_000
 /**
- * The longest LockDelay that is taken. After a session ends, Consul keeps its keys from other sessions for
- * that time, which is not done here. Patroni asks for 0.001s, which makes no difference.
+ * LockDelay, for which Consul blocks an ended session's keys, is not implemented. Only a negligible
+ * value is accepted, such as the 0.001s that Patroni requests.
  */
 const DELAY_MOST: Millis = 1
-/** The longest blocking query. A client that wants to wait for longer asks again, as with Consul. */
+/** As with Consul, a client that wants to wait longer repeats its query. */
 const WAIT_MOST: Millis = 50_000
 
 /**
- * Answers a request.
+ * Handles a request, and converts expected errors to responses.
  *
- * @param record the ring record that the agent acts on, for messages
+ * @param record returns the current ring record, for error messages
  */
 export async function answerTo(
   call: ConsulCall,
@@ -76,7 +76,8 @@ function answer(
     const { dc: Datacenter, node: NodeName } = known.self
     return json({ Config: { Datacenter, NodeName, SessionTTLMin: TTL_LEAST * NANOS } })
   }
-  // Patroni also works with a token that may not tell of services, and takes any refusal for an outage.
+  // Pretend success if the token may not register services: Patroni treats any rejection as an
+  // outage.
   if (/^PUT \/v1\/agent\/service\/(register|deregister\/.+)$/.test(asked)) return json('')
   throw unsupported(asked)
 }
@@ -88,7 +89,8 @@ async function readKeys(call: ConsulCall, key: string, registry: Registry): Prom
   checkQuery(call, ['recurse', 'index', 'wait', 'consistent', 'stale'])
   const recurse = query.has('recurse')
   const after = numberIn(query, 'index') ?? 0
-  // As in Consul, 0 does not wait. What this agent has heard of ends the waiting, and may be old by now.
+  // As in Consul, index 0 does not block. The wait uses the cached document, which may be stale, so
+  // a linearizable read follows.
   if (after > 0) await changeAfter(after, call, key, registry)
   const document = await registry.read()
   const found = keysAt(document, key, recurse)
@@ -98,7 +100,9 @@ async function readKeys(call: ConsulCall, key: string, registry: Registry): Prom
   return new HttpAnswer(200, entries, headers)
 }
 
-/** Waits until this agent has heard of a change, as a blocking query does, or for its time. */
+/**
+ * Implements a blocking query: waits until the cached index exceeds `after`, or until the timeout.
+ */
 async function changeAfter(
   after: number,
   { query, signal }: ConsulCall,
@@ -153,10 +157,10 @@ async function remove(call: ConsulCall, key: string, registry: Registry): Promis
 
 // ---- Sessions ----
 
-/** The sessions that Patroni creates; others need what is not here, such as health checks. */
+/** Accepts only the kind of session that Patroni creates. */
 const wanted = v.strictObject({
   name: v.optional(v.string(), ''),
-  /** Health checks with which the session would end too. There are none here: it ends by silence alone. */
+  /** Accepted but ignored: sessions end only by TTL, never by a health check. */
   checks: v.optional(v.array(v.string()), []),
   lockdelay: v.string(),
   behavior: v.optional(v.picklist(['delete', 'release']), 'release'),
@@ -191,9 +195,8 @@ async function renew(call: ConsulCall, id: string, registry: Registry): Promise<
   return json([{ ID: id, Name, TTL: `${ttl / 1000}s`, Behavior, LockDelay: 0, Checks: [] }])
 }
 
-// ---- What is said, and how ----
+// ---- Error messages ----
 
-/** Why the store did not answer, and what to do about it. */
 function sentenceOf({ why, largest }: Unavailable, record: RingRecord | undefined): MessageText {
   if (why === 'full')
     return (

@@ -1,6 +1,6 @@
 /**
- * The part of Consul's catalogue that readers such as Traefik, Prometheus and consul-template ask for, and what services
- * say of themselves there. The names of the fields are Consul's.
+ * The subset of Consul's catalog, health and service registration API that clients such as Traefik,
+ * Prometheus and consul-template use. Field names follow Consul.
  */
 import * as v from 'valibot'
 import { dictionary } from '../../client/parts.js'
@@ -15,27 +15,35 @@ import type { Word } from '../services/watched-service.js'
 import { checkQuery, flagIn, indexed, lowered, restOf, spanOf } from './call.js'
 import { ConsulRefusal, unsupported, type ConsulCall } from './call.js'
 
-/** The longest blocking query, and the usual one, as in Consul. */
+/** The same limits for blocking queries as in Consul. */
 const [WAIT_MOST, WAIT]: readonly [Millis, Millis] = [600_000, 300_000]
-/** What asks for another order or freshness changes nothing here: each agent answers from what it has heard. */
+/**
+ * Consistency and sorting parameters are accepted but ignored: each agent responds from its gossip
+ * state.
+ */
 const FRESHNESS = ['index', 'wait', 'stale', 'consistent', 'cached', 'near']
 
-/** @param own undefined for a caller that may not tell of services */
+/**
+ * The service catalogue and this agent's own services. `own` is undefined if the client may not
+ * register services.
+ */
 export interface CatalogueSources {
   readonly known: ServiceSources['known']
   readonly own: ServiceSources['own'] | undefined
 }
 
-/** What services, or their libraries, say: the deed and the id. */
+/** Matches registration and health update requests. Captures the action and the ID. */
 const TOLD =
   /^PUT \/v1\/agent\/(service\/(?:register|deregister|maintenance)|check\/(?:pass|warn|fail|update))\/?(.*)$/
 
-/** Whether a request tells of a service. */
 export function tellsOfService(method: string, path: string): boolean {
   return TOLD.test(`${method} ${path}`)
 }
 
-/** @returns undefined for any other request @throws {ConsulRefusal} */
+/**
+ * @returns undefined if the request is not for the catalogue
+ * @throws {ConsulRefusal}
+ */
 export async function catalogueAnswer(
   call: ConsulCall,
   { known, own }: CatalogueSources,
@@ -76,7 +84,7 @@ function toldBy(deed: string, { query }: ConsulCall): readonly [Word, string] {
   return [deed === 'check/fail' ? 'failing' : 'up', query.get('note') ?? '']
 }
 
-/** As Consul's own library says how a service is. */
+/** Parses the body of `check/update`, which Consul's official client uses to report health. */
 function updated({ body }: ConsulCall): readonly [Word, string] {
   const read = v.safeParse(update, lowered(body))
   if (!read.success) throw new ConsulRefusal(400, `Invalid check: ${v.summarize(read.issues)}`)
@@ -84,18 +92,22 @@ function updated({ body }: ConsulCall): readonly [Word, string] {
   return [status === 'critical' ? 'failing' : 'up', output]
 }
 
-/** Waits for a change, where the caller has seen the present state. */
+/**
+ * Implements a blocking query: waits for a change if the client already has the current version.
+ */
 async function change(
   { query, signal }: ConsulCall,
   known: ServiceSources['known'],
 ): Promise<void> {
-  // An index of another agent says nothing of what its reader has seen, and is answered at once.
+  // An index issued by another agent is not comparable, so respond immediately.
   if (query.get('index') !== String(known.version)) return
   const wait = query.get('wait')
   await known.changed(Math.min(Math.ceil(spanOf(wait ?? '0s')) || WAIT, WAIT_MOST), signal)
 }
 
-/** In the same order in each answer: Traefik takes those of two for the same by their places. */
+/**
+ * The result is sorted, because Traefik matches the instances in successive responses by position.
+ */
 function chosen({ query }: ConsulCall, all: readonly ServiceInstance[]): ServiceInstance[] {
   const tags = query.getAll('tag')
   const isPassing =
@@ -111,7 +123,7 @@ function chosen({ query }: ConsulCall, all: readonly ServiceInstance[]): Service
   return found.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
 }
 
-/** Consul finds names and tags in any case. */
+/** Consul matches names and tags case-insensitively. */
 const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
 
 const ANSWERS: Readonly<
@@ -174,9 +186,9 @@ function checkOf({ node, id, name, tags, state, words }: ServiceInstance) {
   }
 }
 
-// ---- What services say of themselves ----
+// ---- Service registration ----
 
-/** As in Consul, a time of 0 is none: Go writes an unset one so. */
+/** As in Consul, a zero duration means unset, which is how Go serializes it. */
 const span = v.pipe(
   v.optional(v.string(), ''),
   v.transform((text) => (/^0[0.]*(ms|s|m|h)?$/.test(text) ? '' : text)),
@@ -190,7 +202,9 @@ const check = v.looseObject({
   deregistercriticalserviceafter: span,
 })
 
-/** Kinds of checks that are not made here. Without its check, a service would be called up that is not. */
+/**
+ * These are rejected, not ignored: without its check, an unhealthy service would be reported as up.
+ */
 const UNMADE = 'args scriptargs script grpc h2ping udp aliasservice aliasnode osservice'.split(' ')
 
 const update = v.looseObject({
@@ -198,7 +212,7 @@ const update = v.looseObject({
   output: v.optional(v.string(), ''),
 })
 
-/** What is not here, such as weights, is ignored. */
+/** Other fields, such as weights, are ignored. */
 const registered = v.looseObject({
   name: v.string(),
   id: v.optional(v.string(), ''),
@@ -210,7 +224,7 @@ const registered = v.looseObject({
   checks: v.optional(v.array(v.pipe(v.unknown(), v.transform(lowered), check))),
 })
 
-/** A check as it is made here. Some libraries send '' for what they do not mean. */
+/** Converts a Consul check to service settings. Some client libraries send '' for unset fields. */
 function checkFor(given: v.InferOutput<typeof check>, port: number): Partial<ServiceSetting> {
   const { http, tcp, ttl, interval, deregistercriticalserviceafter: after } = given
   const unmade = UNMADE.find((kind) => [given[kind] ?? []].flat().some(Boolean))
@@ -218,7 +232,7 @@ function checkFor(given: v.InferOutput<typeof check>, port: number): Partial<Ser
   if (tcp && !tcp.endsWith(`:${port}`))
     throw unsupported("a tcp check on a port other than the service's")
   const secondsIn = (text: string): number => Math.max(1, spanOf(text) / 1000)
-  // As in Consul, not before a minute.
+  // As in Consul, the minimum is one minute.
   const forget = after ? { forget: Math.max(60, secondsIn(after)) } : {}
   if (ttl) return { heartbeat: secondsIn(ttl), ...forget }
   if (!http) return forget
@@ -254,7 +268,7 @@ function register({ body }: ConsulCall, own: ServiceSources['own']): void {
   try {
     own.add(id || name, { ...service.output, forget })
   } catch (error) {
-    // The page of another host is not read. Whether somebody listens there is seen all the same.
+    // HTTP checks against another host are not allowed, so fall back to a TCP check.
     if (error instanceof OperatorError && error.code === 'services.elsewhere')
       return own.add(id || name, { ...service.output, forget, http: undefined, https: undefined })
     if (error instanceof OperatorError)

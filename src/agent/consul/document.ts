@@ -12,7 +12,7 @@ const entry = v.object({
   flags: v.number(),
   created: v.number(),
   modified: v.number(),
-  /** How often sessions have acquired the key. */
+  /** The number of times that a session has acquired the key. */
   locks: v.number(),
   /** The id of the session that holds the key; '' for none. */
   session: v.string(),
@@ -23,7 +23,7 @@ const session = v.object({
   name: v.string(),
   /** In milliseconds. */
   ttl: v.number(),
-  /** What happens to its keys when it ends. */
+  /** What happens to the session's keys when it ends. */
   behavior: v.picklist(['delete', 'release']),
   /** The number of renewals. An agent that sees the same number for twice the ttl may end the session. */
   renewals: v.number(),
@@ -32,27 +32,30 @@ export type Session = v.InferOutput<typeof session>
 
 const term = v.object({
   /**
-   * The namespace in Patroni's configuration, '' for `/`. Terms that an earlier release has written have none, and
-   * belong to whichever database has their scope.
+   * The Patroni namespace, or '' for `/`. Terms written by older versions have none, and match any
+   * database with the same scope.
    */
   namespace: v.optional(v.string()),
   /** The scope in Patroni's configuration. */
   database: v.string(),
-  /** The name of the member that takes writes. */
+  /** The name of the Patroni member that accepts writes. */
   primary: v.string(),
-  /** The id of the agent that its Patroni talks to. */
+  /** The host ID of the agent that the primary's Patroni uses. */
   host: v.string(),
-  /** Epoch milliseconds, like the next two. */
+  /** In epoch milliseconds, like `until` and `heard`. */
   since: v.number(),
-  /** null for the present primary. */
+  /** Null for the current primary. */
   until: v.nullable(v.number()),
-  /** When its session was last renewed, where the session ended because it was not. */
+  /** If the term ended because its session expired, the time of the last renewal. */
   heard: v.nullable(v.number()),
 })
-/** The time for which one member was the primary of a database. */
+/** A period in which one member was the primary of a database. */
 export type Term = v.InferOutput<typeof term>
 
-/** The document as JSON. Keys and sessions are lists of pairs: as fields of an object, `__proto__` would be lost. */
+/**
+ * The stored JSON form. Keys and sessions are lists of pairs, because an object would lose a key
+ * named `__proto__`.
+ */
 const shape = v.object({
   index: v.number(),
   keys: v.array(v.tuple([v.string(), entry])),
@@ -62,16 +65,18 @@ const shape = v.object({
 
 export interface Document {
   readonly index: number
-  /** Bounded by the size of the text that holds the document, like the sessions. */
+  /**
+   * Like the sessions, bounded by the size limit of the value register that stores the document.
+   */
   readonly keys: ReadonlyMap<string, ConsulEntry>
   readonly sessions: ReadonlyMap<string, Session>
-  /** The newest of each database first; bounded by `terms.ts`. */
+  /** Newest first for each database. Bounded by `terms.ts`. */
   readonly terms: readonly Term[]
 }
 
 export const EMPTY: Document = { index: 0, keys: new Map(), sessions: new Map(), terms: [] }
 
-/** The document in a text; undefined where the text is junk. */
+/** Returns undefined if the text is malformed. */
 export function documentIn(text: string): Document | undefined {
   if (text === '') return EMPTY
   const read = v.safeParse(shape, parsedJson(text))
@@ -80,13 +85,15 @@ export function documentIn(text: string): Document | undefined {
   return { ...read.output, keys: new Map(keys), sessions: new Map(sessions) }
 }
 
-/** The document as it is stored. */
 export function textOf(document: Document): string {
   const { keys, sessions } = document
   return JSON.stringify({ ...document, keys: [...keys], sessions: [...sessions] })
 }
 
-/** The document after a change, and the answer to the caller. Where nothing changes it is the same object. */
+/**
+ * The document after an operation, and the operation's result. If nothing changed, the document is
+ * the same object.
+ */
 export type Changed<T> = readonly [next: Document, answer: T]
 
 export function createSession(
@@ -106,7 +113,10 @@ export function renewSession(document: Document, id: string): Changed<Session | 
   return [{ ...document, sessions: new Map(document.sessions).set(id, renewed) }, renewed]
 }
 
-/** Ends a session, unless it has been renewed. @param renewals the number that the caller has seen */
+/**
+ * Ends a session unless it has been renewed meanwhile.
+ * @param renewals the renewal count that the caller last saw
+ */
 export function endSession(document: Document, id: string, renewals: number): Changed<boolean> {
   const found = document.sessions.get(id)
   if (found?.renewals !== renewals) return [document, false]
@@ -125,13 +135,19 @@ export function endSession(document: Document, id: string, renewals: number): Ch
 interface ConsulPut {
   readonly value: string | null
   readonly flags?: number | undefined
-  /** Check-and-set: put only if the key was last changed at this index; 0 if there is no such key. */
+  /**
+   * Check-and-set: write only if the key was last modified at this index. 0 requires that the key
+   * does not exist.
+   */
   readonly cas?: number | undefined
   /** The session that is to acquire the key. */
   readonly acquire?: string | undefined
 }
 
-/** Answers whether the value was put; undefined where there is no such session. */
+/**
+ * The result is whether the value was written, or undefined if the acquiring session does not
+ * exist.
+ */
 export function putKey(
   document: Document,
   key: string,
@@ -145,7 +161,7 @@ export function putKey(
     if (old !== undefined && old.session !== '' && old.session !== acquire) return [document, false]
   }
   const isTaken = acquire !== '' && old?.session !== acquire
-  // As in Consul, the same value again is no change: the index stays, and no blocking query ends.
+  // As in Consul, rewriting the same value is a no-op that does not wake blocking queries.
   if (old !== undefined && !isTaken && old.value === value && old.flags === flags)
     return [document, true]
   const index = document.index + 1
@@ -160,13 +176,13 @@ export function putKey(
   return [{ ...document, index, keys: new Map(document.keys).set(key, next) }, true]
 }
 
-/** @param recurse whether all keys that begin with the given one are deleted */
+/** With `recurse`, deletes all keys that have `key` as a prefix. */
 export function deleteKey(
   document: Document,
   key: string,
   { cas, recurse }: Pick<ConsulPut, 'cas'> & { readonly recurse: boolean },
 ): Changed<boolean> {
-  // As in Consul, a key that is not there counts as deleted, whatever the index.
+  // As in Consul, deleting a missing key succeeds for any index.
   if (cas !== undefined && (document.keys.get(key)?.modified ?? cas) !== cas)
     return [document, false]
   const gone = keysAt(document, key, recurse).map(([name]) => name)
@@ -176,7 +192,9 @@ export function deleteKey(
   return [{ ...document, index: document.index + 1, keys }, true]
 }
 
-/** The entries of a key, or with `recurse` of all keys that begin with it, in order. */
+/**
+ * Returns the entry of a key or, with `recurse`, the entries of all keys with that prefix, sorted.
+ */
 export function keysAt(
   { keys }: Document,
   key: string,

@@ -1,9 +1,10 @@
 /**
- * The listener for Patroni. It has a port of its own, because `/v1/kv` also is a route of the agent's API.
+ * The listener for the Consul-compatible API. It needs its own port, because the agent's API also
+ * has `/v1/kv`.
  *
- * Patroni tries again after status 500 and after a connection that broke, and nowhere else. Its libraries for
- * Consul know 400, 401, 403, 404 and 5xx; python3-consul takes any other refusal, such as 408, for "yes". So what
- * may be repeated is refused by the end of the connection, and a request that cannot be taken with 400.
+ * Patroni retries only after status 500 or a broken connection. Its Consul libraries recognize 400,
+ * 401, 403, 404 and 5xx, and python3-consul treats any other error status, such as 408, as success.
+ * Retryable requests are therefore rejected by closing the connection, and invalid ones with 400.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { hostname } from 'node:os'
@@ -38,7 +39,10 @@ import { unwritable } from './unwritable.js'
 export interface ConsulListener {
   readonly address: Address
   readonly posts: readonly ListeningAddress[]
-  /** The databases that take no writes; none before a Patroni has asked. @param outage why the store does not answer */
+  /**
+   * Findings about databases that accept no writes. Empty before the first request.
+   * @param outage why the store is unavailable
+   */
   unwritable(outage: Finding<string> | undefined): Finding[]
   /** Resolves when the port is free. */
   close(): Promise<void>
@@ -50,24 +54,28 @@ export interface ConsulSources {
   readonly log: Pick<Log, 'say'>
   readonly journal: Pick<Journal, 'speaker'>
   readonly services: ServiceSources
-  /** Is told when a database has another primary. */
+  /** Called when a database has a new primary. */
   succeeded(succession: EventDetails['database.primary']): void
-  /** Is told after each change whether the store is nearly full. */
+  /**
+   * Called after each change: with a finding if the store is nearly full, otherwise with undefined.
+   */
   filled(finding: Finding | undefined): void
-  /** The record that the node acts on. */
+  /** The current ring record. */
   record(): EncodedRecord | undefined
 }
 
 const SETTING = 'consul'
-/** How Patroni reads all keys of its database. */
+/**
+ * Matches the request with which Patroni reads all keys of its database. Captures the key prefix.
+ */
 const DATABASE = /^\/v1\/kv\/([\w./-]+\/)\?(?:.*&)?recurse/
-/** Most databases that are known by that alone. */
+/** Limit on the databases that are remembered from such requests. */
 const ASKED_MAX = 64
 
 /**
- * @param sources of the agent, which may still be starting; requests wait for them
- * @param access without it no token is needed
- * @throws {OperatorError} when the address cannot be bound
+ * @param sources resolves when the agent has started; requests wait for it
+ * @param access undefined if authentication is disabled
+ * @throws {OperatorError} if the address cannot be bound
  */
 export async function openConsul(
   place: { readonly host: string; readonly port: number },
@@ -152,22 +160,28 @@ export async function openConsul(
   }
 }
 
-/** With Debian's python3-consul, Patroni deregisters by GET. Any other GET changes nothing: a foreign page can have one sent. */
+/**
+ * With Debian's python3-consul, Patroni deregisters services by GET, so that is treated as PUT.
+ * Other GET requests must not change state, because any web page can trigger them.
+ */
 function methodOf({ method = '', url = '', headers }: IncomingMessage): string {
   const isPatroni = headers['user-agent']?.startsWith('Patroni/') === true
   return isPatroni && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
 }
 
-/** @param mayTell whether the caller may operate */
+/** @param mayTell whether the client has the role `operate` */
 function roleFor(method: string, path: string, mayTell: boolean): Role {
-  // Only the store of Patroni is for programs alone.
+  // Reading the catalogue needs only `read`. Patroni's keys need `rows`.
   if (method === 'GET' && !path.startsWith('/v1/kv/')) return 'read'
-  // Patroni takes any refusal for an outage, so with its own role it may register, to no effect.
+  // Patroni treats any rejection as an outage, so its registrations are admitted with `rows` and
+  // then ignored.
   const isExcused = !mayTell && /^\/v1\/agent\/service\/(de)?register/.test(path)
   return tellsOfService(method, path) && !isExcused ? 'operate' : 'rows'
 }
 
-/** Made at the first request. An agent whose host has no Patroni, but votes, need not follow the store. */
+/**
+ * Called on the first request, so that an agent without a Patroni never has to follow the store.
+ */
 function registryOver(agent: ConsulSources, address: Address, asksForTokens: boolean): Registry {
   const { locks, log, journal } = agent
   const chance = entropy()
@@ -192,13 +206,15 @@ function registryOver(agent: ConsulSources, address: Address, asksForTokens: boo
   })
 }
 
-/** Puts the token where the agent looks for it: Consul's clients have a header of their own, or a parameter. */
+/**
+ * Consul clients send the token in `X-Consul-Token` or `?token=`, but access control reads
+ * `Authorization`.
+ */
 function showToken({ headers }: IncomingMessage, { searchParams }: URL): void {
   const token = headers['x-consul-token'] ?? searchParams.get('token')
   if (token !== null && token !== '') headers.authorization ??= `Bearer ${String(token)}`
 }
 
-/** The text of a refusal. */
 function textIn({ body }: HttpAnswer): string {
   return typeof body === 'string' ? body : JSON.stringify(body)
 }

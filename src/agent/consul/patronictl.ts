@@ -1,10 +1,12 @@
 import { shellWord } from '../../base/shell-word.js'
 
 /**
- * A call of patronictl for one database, as advice. It takes the namespace from its file alone, so with the usual file it would
- * reach the database of the same name in the usual namespace.
+ * Formats a patronictl command for one database, for use in advice. patronictl reads the namespace
+ * only from its configuration file, so the default file is suggested only for the default
+ * namespace.
  *
- * @param folder of the database's keys: its namespace, which may have any number of parts, its scope, and with Citus its group
+ * @param folder the database's key prefix: its namespace (any number of segments), its scope and,
+ *   with Citus, its group
  */
 export function patronictl(folder: string, words: string): string {
   const parts = folder.split('/').filter((part) => part !== '')

@@ -1,7 +1,8 @@
 /**
- * Reads and changes the document of `document.ts`. The document is kept as a text by the voters of the
- * locks, so no leader is needed. A change is a compare-and-set on that text. Changes that come while one is
- * under way are made together, by the next one. The agent also follows the text, to answer blocking queries.
+ * Reads and updates the document defined in `document.ts`. It is stored in a value register on the
+ * lock voters, so no leader is needed. Each update is a compare-and-set, and updates that arrive
+ * while one is in flight are batched into the next. The agent also follows the register, to serve
+ * blocking queries.
  */
 import type { Millis } from '../../base/machine.js'
 import { Stop } from '../../base/timers.js'
@@ -17,23 +18,22 @@ import { fitted, hasRoom, largestIn } from './room.js'
 import { watchSessions, type SeenSession, type SessionWatchOptions } from './session-watch.js'
 import { isOf, withTerms } from './terms.js'
 
-/** The name of the text. */
 const NAME = `${TEXT_MARK}consul`
 
 /**
- * After so long a change is given up, and Patroni tries again. It waits itself for a third of its `retry_timeout`: 3.3 s,
- * unless that is set to less than 10 s.
+ * Just below Patroni's own timeout, which is a third of its `retry_timeout` (3.3 s by default).
+ * Patroni retries a failed update.
  */
 const PATIENCE: Millis = 3000
-/** Between two reads while the text changes all the time, so that several changes are read as one. */
+/** Minimum pause between reads, so that rapid changes are coalesced. */
 const FOLLOWING: Millis = 50
-/** Before the text is read again when too few voters have answered. */
+/** Pause after a read that reached too few voters. */
 const PAUSE: Millis = 250
 
-/** Thrown where the store cannot answer, or is full. */
+/** Thrown if the store is unavailable or full. */
 export class Unavailable extends Error {
   readonly why: Unanswered['why'] | 'full'
-  /** The largest key of a store that is full. */
+  /** Set if the store is full. */
   readonly largest: string
 
   constructor(why: Unanswered['why'] | 'full', largest = '') {
@@ -43,7 +43,11 @@ export class Unavailable extends Error {
   }
 }
 
-/** The terms of all databases. Any agent can read them, also one without a listener for Patroni. @throws {LockError} */
+/**
+ * Reads the primary terms of all databases. Works on any agent, even without a Consul listener.
+ *
+ * @throws {LockError}
+ */
 export async function primariesIn(
   locks: Pick<AgentLocks, 'read' | 'host'>,
 ): Promise<readonly Term[]> {
@@ -52,7 +56,6 @@ export async function primariesIn(
   return documentIn(answer.text ?? '')?.terms ?? []
 }
 
-/** A change that is not made yet. */
 interface Pending {
   readonly apply: (document: Document) => Document
   readonly outcome: Deferred<unknown>
@@ -60,25 +63,28 @@ interface Pending {
 
 export interface RegistryOptions extends SessionWatchOptions {
   readonly locks: Pick<AgentLocks, 'read' | 'write'>
-  /** The id of this agent. */
+  /** This agent's host ID. */
   readonly self: HostId
-  /** Told after each change. @param size of the text, in bytes */
+  /**
+   * Called after each change.
+   * @param size the serialized size in bytes
+   */
   onChange(document: Document, size: number): void
-  /** Told when a database has another primary. */
+  /** Called when a database has a new primary. */
   onPrimary(term: Term, before: Term | undefined): void
 }
 
 export class Registry {
   private readonly options: RegistryOptions
-  /** The version of the text that this agent has seen last. */
+  /** The last version of the register that this agent has seen. */
   private token = 0
   private document = EMPTY
-  /** The bytes of its text. */
+  /** The document's serialized size in bytes. */
   private size = 0
-  /** Changes that wait for the present one; bounded by the connections. */
+  /** Updates waiting for the batch in flight. Bounded by the connection limit. */
   private queue: Pending[] = []
   private isBusy = false
-  /** When the voters have last answered, or this agent began to ask them. */
+  /** When the voters last responded. Initially the time of construction. */
   private answeredAt: Millis
   /** Resolves when the document changes. */
   private change = deferred<undefined>()
@@ -98,31 +104,33 @@ export class Registry {
     return this.options.clock.now()
   }
 
-  /** Whether the agent stops, and hears of no change any more. */
   get isClosed(): boolean {
     return this.stop.isOver
   }
 
-  /** The document as this agent saw it last. */
+  /** The cached document, which may be stale. */
   get latest(): Document {
     return this.document
   }
 
-  /** For how long the voters have not answered. */
   get silence(): Millis {
     return this.now - this.answeredAt
   }
 
-  /** A linearizable read: it has all changes that were answered before. @throws {Unavailable} */
+  /**
+   * A linearizable read: the result includes every update acknowledged before the call.
+   *
+   * @throws {Unavailable}
+   */
   read(): Promise<Document> {
     return this.make((document) => [document, document])
   }
 
   /**
-   * Makes a change.
+   * Applies an update atomically.
    *
-   * @param apply is called again where another agent has changed the document first
-   * @param heard where the change ends a session: when that was renewed last, in epoch milliseconds
+   * @param apply is called again if another agent changes the document first
+   * @param heard if the update ends a session, its last renewal in epoch milliseconds
    * @throws {Unavailable}
    */
   async make<T>(
@@ -146,7 +154,7 @@ export class Registry {
     return answer.is
   }
 
-  /** Resolves when the document has changed, or after a time. */
+  /** Resolves when the document changes, the timeout passes or the signal aborts. */
   async changed(within: Millis, signal: AbortSignal): Promise<void> {
     const over = new Stop()
     const end = (): void => over.end()
@@ -162,12 +170,15 @@ export class Registry {
     this.change.resolve(undefined)
   }
 
-  /** Reads the text. @param waits until it is another one than that which this agent has seen */
+  /**
+   * Reads the register.
+   * @param waits whether to wait for a version other than the cached one
+   */
   private async look(waits: boolean): Promise<void> {
     this.see(await this.options.locks.read(NAME, this.token, waits))
   }
 
-  /** Makes all changes that wait, and then those that have come meanwhile. */
+  /** Commits the queued updates in batches until the queue is empty. */
   private async work(): Promise<void> {
     this.isBusy = true
     while (this.queue.length > 0) {
@@ -178,20 +189,21 @@ export class Registry {
     this.isBusy = false
   }
 
-  /** Makes several changes as one, or each alone where the store has no room for all of them. */
+  /** Commits the updates as one batch, or one by one if the batch does not fit in the store. */
   private async settle(changes: readonly Pending[]): Promise<void> {
     try {
       await this.makeAll(changes)
       for (const { outcome } of changes) outcome.resolve(undefined)
     } catch (error) {
-      // A history that is too long must not keep out the renewal that came with it.
+      // An oversized write, such as a long history, must not fail a session renewal in the same
+      // batch.
       if (changes.length > 1 && error instanceof Unavailable && error.why === 'full')
         for (const change of changes) await this.settle([change])
       else for (const { outcome } of changes) outcome.reject(error)
     }
   }
 
-  /** Makes several changes as one. */
+  /** Applies the updates in one compare-and-set, retrying on conflict until the timeout. */
   private async makeAll(changes: readonly Pending[]): Promise<void> {
     const { locks } = this.options
     const until = this.now + PATIENCE
@@ -199,7 +211,7 @@ export class Registry {
       const { token, document } = this
       const changed = changes.reduce((before, { apply }) => apply(before), document)
       if (changed === document) {
-        // Nothing is to be changed, provided that the document was read since the callers asked.
+        // A no-op is valid only against a document that was read after the updates were requested.
         if (isRead) return
         await this.look(false)
         continue
@@ -214,7 +226,10 @@ export class Registry {
     throw new Unavailable('majority')
   }
 
-  /** Takes the answer to a read or a write. @param own what this agent has written, which need not be parsed */
+  /**
+   * Updates the cache from the response to a read or write.
+   * @param own the document that this agent wrote, to avoid parsing it again
+   */
   private see(
     answer: TextAnswer | Unanswered,
     own?: { readonly text: string; readonly document: Document },
@@ -222,12 +237,12 @@ export class Registry {
     if (answer.kind === 'lock.unanswered') throw new Unavailable(answer.why)
     this.answeredAt = this.now
     const { token, text } = answer
-    // Answers may come out of order, so an older one is ignored. Token 0 is taken all the same: it means that
-    // the text was never written, or that a recovery of the ring has emptied it.
+    // Responses can arrive out of order, so older versions are ignored. Version 0 is always
+    // accepted: the register was never written, or a ring recovery has cleared it.
     if (text === null || (token <= this.token && token !== 0)) return
     const document = own?.text === text ? own.document : documentIn(text)
     if (document === undefined) throw new Unavailable('majority')
-    // The first document that this agent sees is no change.
+    // The first document loaded is a baseline, not a change.
     if (this.token > 0) this.tellPrimaries(document)
     this.token = token
     this.document = document
@@ -249,13 +264,12 @@ export class Registry {
     }
   }
 
-  /** Reads each new version of the text. */
   private async follow(): Promise<void> {
     const { clock } = this.options
     while (!this.isClosed) {
       try {
         await this.look(true)
-        // Leaves the voters to those who change the text, and reads several changes as one.
+        // The pause leaves the voters' capacity to writers, and coalesces changes.
         await clock.sleep(FOLLOWING, this.stop)
       } catch {
         await clock.sleep(PAUSE, this.stop)

@@ -1,4 +1,7 @@
-/** How much room the store has, and the doctor's finding when little is left. */
+/**
+ * The size limit of the Consul-compatible store, and the doctor's finding when it is nearly
+ * reached.
+ */
 import { TEXT_BYTES } from '../../cluster/locks/lock.js'
 import type { Address } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
@@ -7,35 +10,36 @@ import { textOf, type Document, type Term } from './document.js'
 import { patronictl } from './patronictl.js'
 
 /**
- * Bytes that are kept for small changes, so that a full store still takes renewals of sessions and the key
- * of a leader. Without them a database would lose its primary.
+ * Reserved for small updates, so that a full store still accepts session renewals and leader keys.
+ * Otherwise a database would lose its primary.
  */
 const RESERVE = 32 * 1024
 const SMALL = 1024
-/** Bytes for all other changes. */
+/** The limit for all other updates. */
 export const ROOM = TEXT_BYTES - RESERVE
-/** From here on the doctor warns: a fifth of the room is left to act in. */
+/** The doctor warns while a fifth of the space is still free. */
 const NEARLY = ROOM * 0.8
 
 /**
- * Whether the store takes a change.
+ * Whether the store can accept an update.
  *
- * @param size of the whole text after the change
- * @param grown by how much the change makes the text longer
+ * @param size the serialized size after the update
+ * @param grown the bytes that the update adds
  */
 export function hasRoom(size: number, grown: number): boolean {
   return grown <= 0 || size <= (grown <= SMALL ? TEXT_BYTES : ROOM)
 }
 
 /**
- * A changed document with its text. Small changes may have used up the reserve, as a history does line by line. Then terms
- * give way to a leader or a session, first those that ended longest ago: they are only kept for people.
+ * Serializes an updated document. Many small updates, such as a growing history, can exhaust the
+ * reserve. Terms are then dropped, oldest first, to make space for a leader key or session, since
+ * they are only informational.
  */
 export function fitted(before: Document, after: Document): { document: Document; text: string } {
   const text = textOf(after)
   const isVital = after.terms !== before.terms || after.sessions !== before.sessions
   let excess = isVital ? utf8Length(text) - TEXT_BYTES : 0
-  // A large change may have come together with a renewal, and gets no room by that.
+  // Do not free space for a large update that happens to be batched with a renewal.
   if (excess <= 0 || excess > SMALL) return { document: after, text }
   const kept = new Set(after.terms)
   const endOf = ({ until }: Term): number => until ?? Number.MAX_SAFE_INTEGER
@@ -54,14 +58,17 @@ export function largestIn({ keys }: Document): string {
   return sizes.sort((a, b) => b.size - a.size)[0]?.key ?? ''
 }
 
-/** The key of a history, such as `service/shop/history`, with the folder of its database. A member may be called so too. */
+/**
+ * Matches a history key such as `service/shop/history`, but not a member named `history`. Captures
+ * the database's prefix.
+ */
 const HISTORY = /^(.+)(?<!\/members)\/history$/
 
 /**
- * The finding; undefined while there is room enough.
+ * Returns a finding if the store is nearly full.
  *
- * @param address of the listener for Patroni
- * @param asksForTokens whether that takes no command without one
+ * @param address the address of the Consul listener
+ * @param asksForTokens whether that listener requires a token
  */
 export function fullFinding(
   document: Document,
@@ -72,7 +79,7 @@ export function fullFinding(
   if (size < NEARLY) return undefined
   const largest = largestIn(document)
   const [, folder] = HISTORY.exec(largest) ?? []
-  // In steps of ten per cent, so that the finding stays the same with most changes.
+  // Rounded down to 10 %, so that most updates do not change the finding.
   const share = Math.floor((size / ROOM) * 10) * 10
   const token = asksForTokens ? "-H 'X-Consul-Token: TOKEN' " : ''
   const steps =

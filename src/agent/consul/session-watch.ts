@@ -1,46 +1,46 @@
 /**
- * Ends sessions that are not renewed any more. Every agent that serves Patroni watches all sessions.
+ * Expires sessions that are no longer renewed. Every agent that serves Patroni watches all
+ * sessions.
  *
- * An agent that has seen the same number of renewals for twice the ttl, as in Consul, ends the session by a change
- * that does nothing if the number is another one by now. So an agent that was paused, or whose clock runs wrong, can end
- * a session late, but never one that is renewed.
+ * If a session's renewal count stays the same for twice its TTL (as in Consul), the agent ends it
+ * with an update that is conditional on that count. An agent that was paused or has a faulty clock
+ * can therefore expire a session late, but cannot override a newer renewal.
  */
 import type { Millis } from '../../base/machine.js'
 import type { ServiceClock } from '../../base/timers.js'
 import { DRIFT } from '../../cluster/locks/times.js'
 import type { Document } from './document.js'
 
-/** All agents want to end the same session. Each waits for a random part of this, so that one is the first. */
+/** All agents try to expire the same session, so a random delay reduces conflicts. */
 const APART: Millis = 100
-/** Before the end of a session is tried again, where too few voters have answered. */
+/** Delay before another attempt to expire a session, if too few voters responded. */
 const AGAIN: Millis = 3000
 
-/** A session as this agent has seen it last. */
 export interface SeenSession {
   readonly renewals: number
-  /** When this number of renewals was first seen, in epoch milliseconds. */
+  /** When this renewal count was first seen, in epoch milliseconds. */
   readonly heard: number
-  /** When the session is ended if it has no more renewals by then. */
+  /** On the monotonic clock. */
   readonly dueAt: Millis
 }
 
 export interface SessionWatchOptions {
   readonly clock: ServiceClock
-  /** 0 to 1. */
+  /** Returns a number from 0 to 1. */
   readonly random: () => number
   /** Epoch milliseconds. */
   readonly wall: () => number
-  /** Told when a session has ended because it was not renewed. */
+  /** Called with the name of a session that this agent has expired. */
   readonly onEnded: (name: string) => void
 }
 
-/** @param end ends a session, unless it was renewed since, and says whether it did */
+/** @param end ends a session unless it was renewed meanwhile, and returns whether it did */
 export function watchSessions(
   { clock, random, wall, onEnded }: SessionWatchOptions,
   end: (id: string, seen: SeenSession) => Promise<boolean>,
 ) {
   let sessions: Document['sessions'] = new Map()
-  /** By id; bounded by the sessions. */
+  /** By session ID. Bounded by the sessions in the document. */
   const seen = new Map<string, SeenSession>()
   let disarm = (): void => undefined
   let isClosed = false
@@ -64,7 +64,7 @@ export function watchSessions(
   }
 
   return {
-    /** Takes the sessions of the latest document. */
+    /** Updates the timers from the sessions in the latest document. */
     see: (latest: Document['sessions']): void => {
       sessions = latest
       for (const id of seen.keys()) if (!sessions.has(id)) seen.delete(id)

@@ -7,26 +7,31 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Document, Term } from './document.js'
 
 /**
- * Terms that are kept of each database: the present one, and those of the last few failovers, which people ask
- * about. A term takes some 150 bytes of the text that all databases share, and that text is bounded.
+ * The current term and the last few failovers. Each term takes about 150 bytes of the size-limited
+ * document that all databases share.
  */
 const KEPT = 5
-/** Terms that are kept of all databases without a primary together: one that was removed never has one again. */
+/**
+ * A shared limit for all databases without a primary, so that removed databases do not accumulate.
+ */
 const KEPT_IDLE = 64
-/** Milliseconds. A primary that gets a new session takes its key again within this time: that is one term. */
+/**
+ * If the same primary reacquires its key within this time, as after getting a new session, its term
+ * continues.
+ */
 const AGAIN = 2000
 
-/** What the agent that makes a change adds to the terms. */
+/** The details of an update that are recorded in terms. */
 export interface Maker {
-  /** The id of that agent, whose host Patroni runs on. */
+  /** The agent that applies the update, which runs on the same host as the requesting Patroni. */
   readonly host: HostId
   /** Epoch milliseconds. */
   readonly now: number
-  /** When the session that ends was renewed last; null for a change that Patroni has asked for. */
+  /** If the update expires a session, its last renewal. Null for an update requested by Patroni. */
   readonly heard: number | null
 }
 
-/** Adds to a changed document the terms that the change begins and ends. */
+/** Returns `after` with the terms that the update begins and ends. */
 export function withTerms(before: Document, after: Document, maker: Maker): Document {
   if (before.keys === after.keys) return after
   const [were, are] = [leadersIn(before), leadersIn(after)]
@@ -42,7 +47,7 @@ export function withTerms(before: Document, after: Document, maker: Maker): Docu
 
 type Database = Pick<Term, 'namespace' | 'database'>
 
-/** Whether a term is one of a database. */
+/** A missing namespace matches any namespace. */
 export function isOf(term: Term, { namespace, database }: Database): boolean {
   return (
     term.database === database &&
@@ -50,7 +55,7 @@ export function isOf(term: Term, { namespace, database }: Database): boolean {
   )
 }
 
-/** The terms after a database has another primary, or none. */
+/** Returns the terms after a database gets a new primary, or loses its primary. */
 function changed(
   terms: readonly Term[],
   database: Database,
@@ -64,7 +69,8 @@ function changed(
   const ended = last && endedAt(last, now, heard)
   if (primary === undefined) return [...(ended ? [ended] : []), ...earlier, ...others]
   const isSame = ended?.primary === primary && now - ended.until < AGAIN
-  // The clocks of hosts differ, but a term begins later than the last one began, and not before its end.
+  // Despite clock skew between hosts, a term must start after the previous one started, and not
+  // before it ended.
   const since = ended === undefined ? now : Math.max(now, ended.since + 1, ended.until)
   const begun = { ...database, primary, host, since, until: null, heard: null }
   const kept = isSame
@@ -73,15 +79,21 @@ function changed(
   return [...kept.slice(0, KEPT), ...others]
 }
 
-/** A term with its end: it may have one already. By a clock that is behind, it ends when it began. */
+/**
+ * Ends a term unless it has already ended. If this clock is behind, the end is clamped to the
+ * term's start.
+ */
 function endedAt(term: Term, now: number, heard: number | null): Term & { readonly until: number } {
   if (term.until !== null) return { ...term, until: term.until }
   const until = Math.max(now, term.since)
-  // The silence before the end was measured by one clock, so it keeps its length.
+  // Shift the renewal time along with the end, to preserve the interval that one clock measured.
   return { ...term, until, heard: heard === null ? null : heard + (until - now) }
 }
 
-/** A key that names the primary of a database. Without its first part the namespace is `/`. */
+/**
+ * Matches a leader key, and captures the namespace and the scope. Without the first segment, the
+ * namespace is `/`.
+ */
 const LEADER = /^(?:([^/]*)\/)?(.+)\/leader$/
 
 function databaseOf(key: string): Database {
@@ -89,13 +101,13 @@ function databaseOf(key: string): Database {
   return { namespace, database }
 }
 
-/** The primary of each database, by keys such as `service/shop/leader`. */
+/** Maps leader keys, such as `service/shop/leader`, to the name of the primary. */
 function leadersIn({ keys }: Document): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   for (const [key, { value, session }] of keys) {
     if (session === '' || !LEADER.test(key)) continue
     const name = Buffer.from(value ?? '', 'base64').toString()
-    // A member that is called `leader` has such a key too, with an object in it.
+    // A member named `leader` has a matching key too, but its value is a JSON object.
     if (!name.startsWith('{')) found.set(key, name)
   }
   return found

@@ -1,4 +1,4 @@
-/** Which databases take no writes, by what this agent has last seen of the store of Patroni. */
+/** Finds databases that accept no writes, from this agent's last view of Patroni's store. */
 import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
 import type { Millis } from '../../base/machine.js'
@@ -9,13 +9,17 @@ import { patronictl } from './patronictl.js'
 
 export interface SeenStore {
   readonly document: Document
-  /** Since the store has last answered this agent. */
   readonly silence: Millis
-  /** What the Patronis of this host ask for, such as `service/shop/`: an agent that starts may get no document. */
+  /**
+   * Key prefixes that local Patronis have requested, such as `service/shop/`. Used if a starting
+   * agent could not load the document.
+   */
   readonly asked: Iterable<string>
 }
 
-/** Of Patroni's dynamic configuration, with its defaults; times in seconds. */
+/**
+ * The relevant part of Patroni's dynamic configuration, with its defaults. Times are in seconds.
+ */
 const Rules = v.object({
   loop_wait: v.fallback(v.number(), 10),
   retry_timeout: v.fallback(v.number(), 10),
@@ -23,10 +27,13 @@ const Rules = v.object({
   failsafe_mode: v.fallback(v.boolean(), false),
 })
 
-/** The key that Patroni has for each database from its first start on. */
+/** Patroni creates this key when a database first starts. */
 const BEGUN = 'initialize'
 
-/** @param outage the finding of why the voters of the locks, who keep the store, do not answer */
+/**
+ * @param outage the finding that explains why the lock voters, which hold the store, are
+ *   unavailable
+ */
 export function unwritable(
   { document, silence, asked }: SeenStore,
   outage: Finding<string> | undefined,
@@ -39,7 +46,7 @@ export function unwritable(
     const database = folder.replace(/^service\/|\/$/g, '')
     const config = Buffer.from(document.keys.get(`${folder}config`)?.value ?? '', 'base64')
     const rules = v.parse(Rules, Object.assign({}, parsedJson(config.toString())))
-    // A Patroni that pauses leaves its server as it is, whatever the store says.
+    // A paused Patroni leaves its server alone, whatever the state of the store.
     if (rules.pause) return []
     if (outage !== undefined) {
       const hasGivenUp = silence >= (rules.loop_wait + rules.retry_timeout) * 1000

@@ -1,4 +1,7 @@
-/** The data plane of an agent: rows that the agent keeps itself, or those of a store in another process. */
+/**
+ * Interface of an agent's data plane, which serves either the embedded key-value store or an
+ * external store in another process.
+ */
 import type { Service } from '../../base/rpc.js'
 import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
 import type { StoreReplica } from '../../rows/repair/store-replica.js'
@@ -9,24 +12,35 @@ import type { Snapshots } from '../../rows/copying/snapshots.js'
 import type { OwnFindings } from '../health/own-findings.js'
 
 export interface AgentDataPlane {
-  /** Reads and writes rows for clients; absent where a store in another process keeps them. */
+  /** Reads and writes rows for clients. Absent with an external store. */
   readonly keyValue?: KeyValue
-  /** Reads all rows of the cluster; absent likewise. */
+  /** Reads all rows of the cluster. Absent with an external store. */
   readonly snapshots?: Snapshots
-  /** Absent likewise. @param rate bytes of copies a second, in and out; 0 for no limit */
+  /**
+   * Changes the streaming rate limit. Absent with an external store.
+   * @param rate bytes per second, inbound and outbound; 0 for no limit
+   */
   changePace?(rate: number): void
-  /** Takes the part of an external store in repair; absent where the agent keeps rows itself. */
+  /** Represents an external store in repair. Absent with the embedded store. */
   readonly ownStore?: StoreReplica
-  /** Has copies compared before their turn. */
+  /** Triggers repair ahead of its schedule. */
   readonly repairNow: RepairNow
-  /** The last epoch whose record let this node delete the rows that it no longer owns; 0 before any. */
+  /**
+   * The last epoch at which this node cleaned up the rows that it no longer owns; 0 if it never
+   * has.
+   */
   readonly cleaned: number
-  /** Totals since the start. */
+  /** Counter totals since the agent started. */
   readonly counters: readonly Counter[]
-  /** Begins to work for a node. @param command gives that node a command */
+  /**
+   * Attaches the data plane to a node and starts its background work.
+   * @param command sends a command to that node
+   */
   connect(command: (command: NodeCommand) => void, findings: OwnFindings): void
   hear(event: NodeEvent): void
-  /** Adds a service: it answers all methods of other nodes that begin with `prefix` and a slash. */
+  /**
+   * Registers a service that handles all RPC methods whose names start with `prefix` and a slash.
+   */
   serve(prefix: string, service: Partial<Service>): void
   close(): Promise<void>
 }

@@ -1,4 +1,7 @@
-/** Node's SHA-256, called with larger pieces: a call costs more than hashing the few bytes of a key. */
+/**
+ * Node's SHA-256 with buffered input. The overhead of each native call exceeds the cost of hashing
+ * a short key.
+ */
 import { createHash } from 'node:crypto'
 import type { Hash } from '../../rows/digester.js'
 

@@ -1,4 +1,7 @@
-/** Opens the log of `copy-journal.ts`. A damaged one is deleted, and copies begin anew, which does no harm. */
+/**
+ * Opens the write-ahead log that records streaming progress (see `copy-journal.ts`). A corrupt log
+ * is deleted, which is safe: streaming then restarts from the beginning.
+ */
 import { rm } from 'node:fs/promises'
 import { StorageError } from '../../rows/storage.js'
 import { CopyJournal } from '../../rows/copying/copy-journal.js'
@@ -9,12 +12,16 @@ export interface CopyLog {
   readonly journal: CopyJournal
 }
 
-/** Bytes of LevelDB's write buffer, of which it keeps two. Far below its default: notes are small and rare. */
+/**
+ * Size of each of LevelDB's two write buffers. Far below the default, because journal records are
+ * small and rare.
+ */
 const WRITE_BUFFER = 65_536
 
 /**
+ * Opens the log and its journal, replacing the log if it is corrupt.
  * @param reserve bytes that must stay free on the disk
- * @param warn is told that a damaged log was deleted
+ * @param warn called if a corrupt log is deleted
  * @throws {StorageError} locked, full or failed
  */
 export async function openCopyLog(

@@ -1,4 +1,4 @@
-/** Finds the engine that `--storage` names. */
+/** Loads the storage engine selected by `--storage`. */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { errorText } from '../../base/thrown.js'
@@ -7,7 +7,11 @@ import { socketIn } from '../configuration/settings.js'
 import { SocketEngine } from './socket-engine.js'
 import type { NamedEngine, OpenEngine } from './open-storage.js'
 
-/** @param name a module, or `unix:PATH` @throws {OperatorError} where the module cannot be loaded */
+/**
+ * Resolves an engine name to a function that opens the engine.
+ * @param name a module path, or `unix:PATH`
+ * @throws {OperatorError} if the module cannot be loaded
+ */
 export async function engineFrom(name: string): Promise<NamedEngine> {
   const path = socketIn(name)
   return { name, open: path === undefined ? await moduleAt(name) : () => SocketEngine.open(path) }
@@ -31,7 +35,7 @@ async function moduleAt(path: string): Promise<OpenEngine> {
   )
 }
 
-/** Only whether it is a function can be told here; `openedEngine` checks what the function returns. */
+/** Checks only that the value is a function. `openedEngine` validates its result. */
 function isOpener(value: unknown): value is OpenEngine {
   return typeof value === 'function'
 }

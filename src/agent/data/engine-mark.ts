@@ -1,7 +1,7 @@
 /**
- * Checks that an engine outside the data directory holds the rows of this node. The same id is kept in the
- * directory and in the engine. An engine that came back empty, or that belongs to another node, is refused,
- * because a quorum would count its answers for rows that it does not have.
+ * Verifies that an engine outside the data directory holds this node's rows. The same ID is stored
+ * in the directory and in the engine. An engine that is now empty, or that belongs to another node,
+ * is rejected: quorums would otherwise count its responses for rows that it does not have.
  */
 import { randomUUID } from 'node:crypto'
 import { ENGINE_BEGUN, ENGINE_MARK, ifLost } from '../disk/rows-directory.js'
@@ -16,20 +16,23 @@ import { keepOut } from './level-storage.js'
 import { valueIn } from './summed-storage.js'
 import type { Sentinel } from './watched-engine.js'
 
-/** The key of the id in the engine, which sorts before all rows. */
+/** The key under which the engine stores the ID. It sorts before all rows. */
 const KEY = Uint8Array.of(0x21, 0x65)
-/** Stands for an id that the engine has damaged; no id looks like this. */
+/** Placeholder for a stored ID that fails its checksum. It cannot collide with a real ID. */
 const DAMAGED = 'damaged'
 
 const Shape = v.object({
   id: v.string(),
-  /** The engine, as `--storage` named it at the first start. */
+  /** The value of `--storage` at the first start. */
   name: v.string(),
 })
 
 type Mark = v.InferOutput<typeof Shape>
 
-/** The mark of a directory whose rows are in another engine, or were to be; undefined where there is none. */
+/**
+ * Reads the engine ID file, or the pending one left by an interrupted first start. Returns
+ * undefined if neither exists.
+ */
 export async function engineMark(directory: string): Promise<Mark | undefined> {
   return (await markIn(directory, ENGINE_MARK)) ?? markIn(directory, ENGINE_BEGUN)
 }
@@ -39,10 +42,11 @@ function markIn(directory: string, name: string): Promise<Mark | undefined> {
 }
 
 /**
- * Checks the id in the engine. At the first start it gives one to the directory and to the engine.
+ * Verifies the ID stored in the engine. On the first start, generates an ID and writes it to both
+ * the directory and the engine.
  *
- * @param anew what an operator does to get the rows from other replicas
- * @returns the id
+ * @param anew the steps by which an operator rebuilds the rows from other replicas
+ * @returns the ID
  * @throws {OperatorError} rows.missing, rows.other-engine
  */
 export async function checkEngine(
@@ -55,7 +59,8 @@ export async function checkEngine(
   const mark = await markIn(directory, ENGINE_MARK)
   if (mark !== undefined) {
     if (id === undefined) throw empty(name, anew)
-    // The disk of the engine has damaged the id. Other replicas do not have it, so it is written again.
+    // The stored ID is corrupt. Repair cannot restore it, since no other replica has it, so rewrite
+    // it here.
     if (id === DAMAGED) await storage.write([{ key: KEY, value: Buffer.from(mark.id) }])
     else if (id !== mark.id) throw foreign(name)
     return mark.id
@@ -64,15 +69,19 @@ export async function checkEngine(
   if (id !== undefined ? id !== begun?.id : await holdsAny(storage)) throw foreign(name)
   const fresh = begun?.id ?? randomUUID()
   await replaceFile(join(directory, ENGINE_BEGUN), `${JSON.stringify({ id: fresh, name })}\n`)
-  // A released build would otherwise begin an empty LevelDB here. Both names are on the disk before the engine has the
-  // id: should the mark be gone after a loss of power, the engine would pass for that of another node.
+  // Stops builds without engine support from creating an empty LevelDB here. This also syncs the
+  // directory, so both files are durable before the engine gets the ID. If a power loss dropped the
+  // ID file, the engine would seem to belong to another node.
   await keepOut(directory)
   await storage.write([{ key: KEY, value: Buffer.from(fresh) }])
   await rename(join(directory, ENGINE_BEGUN), join(directory, ENGINE_MARK))
   return fresh
 }
 
-/** The id as what an agent looks for while it runs: an engine in another process may be started anew at any time. */
+/**
+ * Creates a check of the engine ID for use at run time, because an out-of-process engine can
+ * restart with different data at any moment.
+ */
 export function sentinelOf(id: string, name: string): Sentinel {
   const trouble = (what: string): StorageError =>
     new StorageError(
@@ -84,7 +93,7 @@ export function sentinelOf(id: string, name: string): Sentinel {
     key: KEY,
     objection: (stored) => {
       if (stored === undefined) return trouble('is empty')
-      // An id that the disk has damaged says nothing of the rows.
+      // A corrupt ID is no evidence that the rows belong to another node.
       const held = valueIn(KEY, stored, false)
       const isOther = held !== undefined && Buffer.from(held).toString() !== id
       return isOther ? trouble('has those of another node') : undefined

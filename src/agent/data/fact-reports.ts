@@ -1,4 +1,7 @@
-/** Publishes as facts what a data plane does and has. A node passes a fact on only when it has changed. */
+/**
+ * Publishes the data plane's streaming progress, repair progress and load as node metadata. The
+ * node gossips an entry only when its value changes.
+ */
 import { COPY_FACT, copyFactBytes, type CopyProgress } from '../../cluster/changes/copy-fact.js'
 import { isNews, loadFactBytes, LOAD_FACT } from '../../cluster/changes/load-fact.js'
 import type { NodeCommand } from '../../cluster/node.js'
@@ -7,27 +10,27 @@ import { monotonic } from '../system/clock.js'
 
 type Command = (command: NodeCommand) => void
 
-/** Milliseconds between two reports of copies, and of repair. */
 const COPIES_PERIOD = 2000
 const REPAIR_PERIOD = 5000
 
 /**
- * How far the copies of this node are. @returns a function that ends this
+ * Periodically publishes this node's streaming progress.
  *
- * @param onWait is told when a movement begins to wait, or waits for something else than before
+ * @param onWait called when a range movement becomes blocked, or is blocked for a new reason
+ * @returns a function that stops the reports
  */
 export function reportCopies(
   progress: () => readonly CopyProgress[],
   command: Command,
   onWait: (move: string, why: string) => void,
 ): () => void {
-  /** The last reason that was reported for each movement; bounded by the movements under way. */
+  /** The last reason reported for each range movement. Bounded by the movements in progress. */
   const waits = new Map<string, string>()
   return reportEvery(COPIES_PERIOD, () => {
     const all = progress()
     for (const { move, waitsFor } of all) {
       const why = waitsFor.join('; ')
-      // One that comes again after the copy went on for a while is not new.
+      // The same reason is not reported again, even if streaming made progress in between.
       if (why === '' || why === waits.get(move)) continue
       waits.set(move, why)
       onWait(move, why)
@@ -37,7 +40,10 @@ export function reportCopies(
   })
 }
 
-/** How far the repair of this node is. @returns a function that ends this */
+/**
+ * Periodically publishes this node's repair progress.
+ * @returns a function that stops the reports
+ */
 export function reportRepair(repair: () => Repair, command: Command): () => void {
   return reportEvery(REPAIR_PERIOD, () =>
     command({ kind: 'publish', key: REPAIR_FACT, value: repairFactBytes(repair()) }),
@@ -49,14 +55,15 @@ function reportEvery(period: number, report: () => void): () => void {
   return () => clearInterval(timer)
 }
 
-/** Milliseconds between two looks at the size, at least. */
 const SIZE_PERIOD = 10_000
-/** The largest part of the time that looking may take: for some engines all rows have to be read. */
+/**
+ * The largest fraction of time spent measuring the store's size, which for some engines means
+ * reading every row.
+ */
 const SHARE = 0.01
 
-/** How many bytes of rows this node has. */
+/** Periodically measures and publishes how many bytes of rows this node stores. */
 export class LoadReport {
-  /** The size that was published last. */
   told: number | undefined
   private readonly size: () => Promise<number | undefined>
   private readonly command: Command

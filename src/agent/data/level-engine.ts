@@ -1,4 +1,6 @@
-/** LevelDB as an engine. Writes are synced, and a scan reads one snapshot. */
+/**
+ * Implements `Engine` on LevelDB. Writes are synced to disk, and each scan reads from one snapshot.
+ */
 import {
   batchesOf,
   SCAN_BYTES,
@@ -19,17 +21,20 @@ import {
 } from '../disk/level-file.js'
 import { damagedRow } from './summed-storage.js'
 
-/** Bytes that an iterator reads ahead: half a batch, so that what it gives rarely has to be cut. */
+/** Half a scan batch, so that an iterator's results rarely need to be split. */
 const AHEAD = SCAN_BYTES / 2
-/** The most entries read ahead. Each takes memory beside its bytes, which counts where entries are small. */
+/** Limits read-ahead when entries are small and their per-entry memory overhead dominates. */
 export const ENTRIES = 4096
 
-/** Rows read by one thread, one after the other: few enough that the disk gets several such reads at a time. */
+/**
+ * One worker thread reads this many keys sequentially. The number is small so that several threads
+ * read from the disk in parallel.
+ */
 const TOGETHER = 16
 
 type Value = Uint8Array | undefined
 
-/** A read that waits for the end of this turn of the event loop. */
+/** A read deferred until the end of the current event-loop tick. */
 interface Wanted {
   readonly key: Uint8Array
   readonly resolve: (value: Value | Promise<Value>) => void
@@ -37,17 +42,20 @@ interface Wanted {
 
 export class LevelEngine implements Engine {
   private readonly file: LevelFile
-  private wanted: Wanted[] = [] // bounded by those who wait for them
-  /** The ends of the scans under way; bounded by those. */
+  private wanted: Wanted[] = [] // bounded by the waiting callers
+  /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
   private readonly scans = new Set<Promise<undefined>>()
-  /** The last compaction. The next one waits for it, for each holds up one of Node's few threads. */
+  /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
   private compacted: Promise<void> = Promise.resolve()
 
   constructor(file: LevelFile) {
     this.file = file
   }
 
-  /** Reads the rows of one turn together: the way to a thread and back takes longer than a row in memory. */
+  /**
+   * Batches the reads of one event-loop tick, because the round trip to a worker thread costs more
+   * than reading a cached row.
+   */
   get(key: Uint8Array): Promise<Value> {
     return new Promise((resolve) => {
       if (this.wanted.push({ key, resolve }) === 1) after(0, () => this.readWanted())
@@ -68,7 +76,8 @@ export class LevelEngine implements Engine {
   private async readTogether(some: readonly Wanted[]): Promise<void> {
     const keys = some.map(({ key }) => key)
     const values = await this.getEach(keys).catch(() => undefined)
-    // One damaged row fails all of them. Read one by one they tell which it is.
+    // A single corrupt row fails the whole batch. Retry the keys individually so that only that
+    // read fails.
     some.forEach(({ key, resolve }, i) => resolve(values ? values[i] : this.readAlone(key)))
   }
 
@@ -76,7 +85,7 @@ export class LevelEngine implements Engine {
     return this.file.read((level) =>
       level.get(key).catch((error: unknown) => {
         const known = storageError(this.file.directory, error)
-        // LevelDB cannot read the block where the key would be.
+        // LevelDB cannot read the block that would contain the key.
         throw known.trouble === 'damaged' ? damagedRow(key, known) : known
       }),
     )
@@ -111,13 +120,14 @@ export class LevelEngine implements Engine {
   }
 
   /**
-   * Compacts once the scans under way have ended: LevelDB would write all that they see anew, beside the files that they
-   * read. The caller does not wait for scans, as a copy may take hours.
+   * Compacts a key range after the open scans have ended. Otherwise LevelDB would rewrite all data
+   * visible to their snapshots while also keeping the old files. If scans are open, this returns
+   * without waiting, because streaming can take hours.
    */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
     this.compacted = Promise.all([this.compacted, ...this.scans])
       .then(() => this.file.read((level) => level.compactRange(from, to)))
-      // The store was closed meanwhile, or cannot be opened: its writes tell of that.
+      // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
     if (this.scans.size === 0) await this.compacted
   }
@@ -131,12 +141,14 @@ export class LevelEngine implements Engine {
   }
 }
 
-/** An iterator that leaves the cache to the rows that clients ask for: a scan reads each row only once. */
+/**
+ * Creates an iterator that does not fill the block cache. A scan reads each row only once, and
+ * would evict rows that clients use.
+ */
 export function iteratorOver(level: LevelDatabase, span: Span) {
   return level.iterator({ ...rangeOf(span), highWaterMarkBytes: AHEAD, fillCache: false })
 }
 
-/** A span as LevelDB takes it. */
 function rangeOf({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
   return to === null ? { gte: from } : { gte: from, lt: to }
 }

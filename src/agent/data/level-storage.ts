@@ -17,12 +17,12 @@ import {
 import { ENTRIES, iteratorOver, LevelEngine } from './level-engine.js'
 import { hasSum, SummedStorage, withSum } from './summed-storage.js'
 
-/** A file that is in the folder once every value has a checksum. */
+/** A marker file that exists once every value has a checksum. */
 const ALL_SUMMED = 'all-summed'
-/** Milliseconds between two batches of older values that get checksums, to leave the disk to clients. */
+/** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
 const PAUSE = 5
 
-/** A `Storage` in a folder, kept by LevelDB. */
+/** A `Storage` backed by a LevelDB directory. */
 export class LevelStorage extends SummedStorage {
   readonly takesAnyRow = true
   private readonly file: LevelFile
@@ -35,11 +35,15 @@ export class LevelStorage extends SummedStorage {
     this.level = level
   }
 
-  /** @throws {StorageError} locked, damaged, full or failed; nothing was overwritten */
+  /**
+   * Opens or creates the database.
+   * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
+   */
   static async open(directory: string, options: LevelOptions = {}): Promise<LevelStorage> {
     const file = await LevelFile.open(directory, options)
     try {
-      // Older builds must be kept out before the first value with a checksum is written.
+      // Builds without checksum support must be locked out before the first checksummed value is
+      // written.
       if (!existsSync(join(directory, KEEP_OUT))) {
         const isNew = await file.read(isEmpty)
         await keepOut(directory)
@@ -53,8 +57,9 @@ export class LevelStorage extends SummedStorage {
   }
 
   /**
-   * Adds checksums to values that a released build has stored without them. Works a batch at a time. After a stop or a crash
-   * the next start goes on with the rest. @returns how many there were
+   * Adds checksums to legacy values that were stored without them, one batch at a time. After a
+   * stop or crash, the next start migrates the remainder.
+   * @returns the number of values migrated
    */
   async addChecksums(signal?: AbortSignal): Promise<number> {
     if (!this.hasOlder) return 0
@@ -64,7 +69,7 @@ export class LevelStorage extends SummedStorage {
       const start: Uint8Array = from
       from = undefined
       let given = 0
-      // As a write, which excludes others: a newer value cannot be overwritten by the one that is read here.
+      // Runs as an exclusive write, so the value read here cannot overwrite a newer one.
       await this.file.write(SCAN_BYTES, async (level) => {
         const iterator = iteratorOver(level, { from: start, to: null })
         try {
@@ -88,7 +93,10 @@ export class LevelStorage extends SummedStorage {
     return count
   }
 
-  /** By itself LevelDB compacts only as more is written, and a deletion writes next to nothing. */
+  /**
+   * Compacts a key range. LevelDB compacts automatically only as data is written, and deletions
+   * write almost nothing.
+   */
   compact(from: Uint8Array, to: Uint8Array): Promise<void> {
     return this.level.compact(from, to)
   }
@@ -97,7 +105,10 @@ export class LevelStorage extends SummedStorage {
     return this.file.probe()
   }
 
-  /** The size of its files. Those that LevelDB deletes meanwhile count as 0. */
+  /**
+   * Returns the total size of the database files. Files that LevelDB deletes concurrently count as
+   * 0.
+   */
   async size(): Promise<number | undefined> {
     const { directory } = this.file
     const names = await readdir(directory).catch(() => undefined)
@@ -111,9 +122,9 @@ export class LevelStorage extends SummedStorage {
 }
 
 /**
- * Keeps older builds out of a folder whose values have checksums. They read this file as a log of LevelDB,
- * and its first record has a wrong checksum, which stops them. Below it is a sentence for people. The file is
- * on the disk when this returns.
+ * Durably writes a file that stops builds without checksum support from opening the directory.
+ * Those builds read it as a LevelDB log, and fail because its first record has a bad checksum. A
+ * human-readable explanation follows the record.
  */
 export async function keepOut(directory: string): Promise<void> {
   const record = Buffer.from([255, 255, 255, 255, 1, 0, 1, 0])

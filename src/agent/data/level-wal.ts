@@ -1,6 +1,7 @@
 /**
- * The embedded log: records in LevelDB by their positions, each with its CRC-32. The positions of both ends
- * are stored too, so that a log that has lost records at either end is reported as damaged.
+ * The embedded write-ahead log. Records are stored in LevelDB, keyed by position, each with a
+ * CRC-32. The first and next positions are also stored, so that records lost at either end are
+ * detected as corruption.
  */
 import { crc32 } from 'node:zlib'
 import type { Change } from '../../rows/storage.js'
@@ -14,9 +15,8 @@ import {
 } from '../disk/level-file.js'
 
 const SUM_BYTES = 4
-/** The key of the two ends, which sorts after every position. */
+/** The key of the log's bounds. It sorts after every position. */
 const ENDS = Uint8Array.of(255)
-/** Records that are read at a time. */
 const PORTION = 256
 
 interface Ends {
@@ -24,12 +24,14 @@ interface Ends {
   readonly next: Position
 }
 
-/** A `Wal` in a folder, kept by LevelDB. */
+/** A `Wal` backed by a LevelDB directory. */
 export class LevelWal implements Wal {
   private readonly file: LevelFile
   private readonly directory: string
   private ends: Ends
-  /** The last call: the next one begins when it has ended. */
+  /**
+   * Tail of the operation queue. Each append or trim starts after the previous one has finished.
+   */
   private last: Promise<unknown> = Promise.resolve()
 
   private constructor(file: LevelFile, directory: string, ends: Ends) {
@@ -38,7 +40,10 @@ export class LevelWal implements Wal {
     this.ends = ends
   }
 
-  /** @throws {StorageError} locked, damaged, full or failed; nothing was overwritten */
+  /**
+   * Opens or creates the log.
+   * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
+   */
   static async open(directory: string, options: LevelOptions = {}): Promise<LevelWal> {
     const file = await LevelFile.open(directory, options)
     try {
@@ -82,7 +87,7 @@ export class LevelWal implements Wal {
     do {
       const portion = await this.file.read((level) => portionOf(level, position, next))
       for (const [key, value] of portion) {
-        // Records before `ends.first` may have been trimmed during the read.
+        // Records at the start of the log may have been trimmed during the read.
         if (position < this.ends.first) position = Math.min(this.ends.first, positionIn(key))
         const record = recordIn(value)
         if (positionIn(key) !== position || record === undefined)
@@ -92,7 +97,7 @@ export class LevelWal implements Wal {
       }
       if (portion.length < PORTION) break
     } while (position < next)
-    // What was trimmed during the read is not missing.
+    // Records trimmed during the read do not count as missing.
     if (Math.max(position, this.ends.first) < next)
       throw damaged(this.directory, `the records from ${position} on are missing`)
   }
@@ -123,13 +128,19 @@ export class LevelWal implements Wal {
   }
 }
 
-/** Deletes records after the end. Their write was reported as failed, but has reached the disk. */
+/**
+ * Returns deletions for the records past the end of the log, left by a write that was reported as
+ * failed but reached the disk.
+ */
 async function beyond(level: LevelDatabase, next: Position): Promise<Change[]> {
   const keys = await level.keys({ gte: keyOf(next), lt: ENDS }).all()
   return keys.map((key) => ({ key, value: null }))
 }
 
-/** The stored ends. @throws {StorageError} where the records do not fit them */
+/**
+ * Reads and validates the stored bounds.
+ * @throws {StorageError} if the records do not match them
+ */
 async function endsIn(level: LevelDatabase, directory: string): Promise<Ends> {
   const said = await level.get(ENDS)
   const [held] = await level.iterator({ lt: ENDS, reverse: true, limit: 1 }).all()

@@ -1,6 +1,7 @@
 /**
- * Remembers that the log of LevelDB has lost rows, or that an engine may have, until repair has brought them back. The note
- * is a file of its own: LevelDB deletes the damaged log as it opens, so that the next start would find nothing.
+ * Remembers that rows were lost from LevelDB's log, or may have been lost by an engine, until
+ * repair has restored them. A separate marker file is needed because LevelDB deletes a corrupt log
+ * on opening, which would hide the loss from the next start.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -11,7 +12,7 @@ import type { Log } from '../events/log.js'
 import type { Findings } from '../health/own-findings.js'
 
 const NAME = 'rows-were-lost'
-/** What the note says in place of the name of a log. */
+/** Written to the marker file, instead of a log file name, if the engine caused the loss. */
 const ENGINE = 'engine'
 
 const ZEROED = createFinding('rows.lost', { detectedBy: 'log' })
@@ -27,27 +28,37 @@ export class LostRows {
     this.say = say
   }
 
-  /** Resolves once the note is on the disk. @param log the name of the damaged file */
+  /**
+   * Records that a LevelDB log is corrupt. Resolves once the marker is durable.
+   * @param log the name of the corrupt file
+   */
   readonly found = async (log: string): Promise<void> => {
     await this.note(log)
     this.say('warn', `rows/${log} is corrupt. ${describeFinding(ZEROED).text}`, ZEROED.steps)
     this.recover?.(ZEROED)
   }
 
-  /** The engine has rows again. The floors in memory are not theirs, and are given up before anything is judged by them. */
+  /**
+   * Handles an engine whose data has been restored. The purge watermarks in memory may not match
+   * that data, so recovery discards them before they are applied to any row.
+   */
   readonly back = (): void => {
     this.say('warn', `Repairing all rows. ${describeFinding(RETURNED).text}`, RETURNED.steps)
     this.recover?.(RETURNED)
-    // Without the note a restart finds an earlier copy as it does any other.
+    // If the marker cannot be written, a restart still detects old data through the usual
+    // stale-disk check.
     this.note(ENGINE).catch(() => undefined)
   }
 
-  /** @param regain has all rows compared anew, and resolves to whether that came to its end */
+  /**
+   * Enables recovery, and starts it at once if a marker file exists.
+   * @param regain repairs all rows from scratch, and resolves to whether it completed
+   */
   begin(findings: Findings, regain: () => Promise<boolean>): void {
     const path = join(this.directory, NAME)
     this.recover = (finding) => {
       findings.tell(finding)
-      // A note that stays only has the rows compared once more.
+      // If the marker cannot be removed, the only cost is one more repair.
       void regain()
         .then((isWhole) => (isWhole ? rm(path) : undefined))
         .catch(() => undefined)
@@ -65,7 +76,7 @@ function notedIn(path: string): Finding {
   try {
     return readFileSync(path, 'utf8').trim() === ENGINE ? RETURNED : ZEROED
   } catch {
-    // That there is a note counts, whatever it says.
+    // The marker's existence is what matters, even if it is unreadable.
     return ZEROED
   }
 }

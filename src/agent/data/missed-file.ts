@@ -1,4 +1,7 @@
-/** The file in which an agent keeps its `MissedLog`. */
+/**
+ * Persists the agent's `MissedLog`, which records the writes that other replicas missed, in a JSON
+ * file.
+ */
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { after, wallTime } from '../system/clock.js'
@@ -22,7 +25,10 @@ const Shape = v.object({
   ),
 })
 
-/** A file that cannot be read counts as empty: it helps operators, and holds no data. */
+/**
+ * Opens the log. An unreadable file counts as empty, because it only informs operators and holds no
+ * rows.
+ */
 export async function openMissedLog(directory: string): Promise<MissedLog> {
   const path = join(directory, NAME)
   const log = new MissedLog((await readShape(path, Shape)) ?? { missed: [] }, {

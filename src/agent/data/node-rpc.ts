@@ -1,4 +1,7 @@
-/** How the data plane of a node, and the program around it, ask others. */
+/**
+ * Creates the RPC transport through which the data plane and the embedding application call other
+ * nodes.
+ */
 import type { Address } from '../../base/machine.js'
 import { RpcError } from '../../base/rpc.js'
 import type { Node } from '../../cluster/node.js'
@@ -6,7 +9,10 @@ import { clusterIdOf } from '../../cluster/record/record.js'
 import type { Wires } from '../net/wires.js'
 import { TcpRpc } from './tcp-rpc.js'
 
-/** Introduces itself as this node, and connects as the gossip of the node does. */
+/**
+ * Creates a transport that identifies itself as this node and dials through the same stream layer
+ * as gossip.
+ */
 export function rpcOf(node: Node, { streams }: Wires, cluster: string, address: Address): TcpRpc {
   return new TcpRpc({
     introduce: () => {

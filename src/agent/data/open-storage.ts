@@ -1,4 +1,4 @@
-/** Opens the store for the rows of an agent: LevelDB, or another engine. */
+/** Opens an agent's row store, on LevelDB or on a custom engine. */
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { existsSync } from 'node:fs'
@@ -14,13 +14,16 @@ import { checkEngine, engineMark, sentinelOf } from './engine-mark.js'
 import { EngineStorage } from './watched-engine.js'
 import { LevelStorage } from './level-storage.js'
 
-/** Opens an engine. @param directory for files of its own; it exists, and is empty at the first start */
+/**
+ * Opens an engine.
+ * @param directory a directory for the engine's files; it exists, and is empty on the first start
+ */
 export type OpenEngine = (directory: string) => Engine | Promise<Engine>
 
 export type KeptStorage = LevelStorage | EngineStorage
 
 export interface NamedEngine {
-  /** As `--storage` names it, for messages. */
+  /** The value of `--storage`, used in messages. */
   readonly name: string
   readonly open: OpenEngine
 }
@@ -29,19 +32,25 @@ export interface StorageOptions {
   readonly directory: string
   /** Bytes that must stay free on the disk. */
   readonly reserve: number
-  /** Told why a write was refused, and undefined when one was taken, or would be. */
+  /**
+   * Called with the error after a failed write or probe, and with undefined after a successful one.
+   */
   readonly heard: (trouble: StorageError | undefined) => void
-  /** See `EngineCare.onCut`. */
+  /** Called if the engine scans or drops only the beginning of a key range. */
   readonly onCut?: () => void
-  /** See `EngineCare.onBack`. */
+  /** Called when an engine that had lost this node's rows has them again. */
   readonly onBack?: () => void
-  /** See `LevelOptions.onLoss`. */
+  /** Called with the file name if a LevelDB log is corrupt and rows were lost. */
   readonly onLoss?: (log: string) => Promise<void>
-  /** What an operator does to get the rows from other replicas. */
+  /** The steps by which an operator rebuilds the rows from other replicas. */
   readonly anew: readonly AdvisedStep[]
 }
 
-/** @throws {StorageError | OperatorError} where the store cannot be opened; nothing was overwritten then */
+/**
+ * Opens the store, on LevelDB unless `engine` is given.
+ * @throws {StorageError | OperatorError} if the store cannot be opened; existing data is left
+ *   untouched
+ */
 export async function openStorage(
   options: StorageOptions,
   engine?: NamedEngine,
@@ -82,7 +91,10 @@ async function openEngine(
   return new EngineStorage(await openedEngine({ name, open }, own), care)
 }
 
-/** Opens an engine, and checks that it has all calls. @throws {OperatorError} rows.failed */
+/**
+ * Opens an engine and checks that it has all required methods.
+ * @throws {OperatorError} rows.failed
+ */
 export async function openedEngine(
   { name, open }: NamedEngine,
   directory: string,
@@ -101,7 +113,7 @@ export async function openedEngine(
 
 const CALLS = ['get', 'write', 'scan', 'drop', 'close'] as const
 
-/** A module need not be typed, so its engine is checked when it is opened. */
+/** Engine modules may be plain JavaScript, so their methods are checked at run time. */
 function checked(engine: Engine): Engine {
   const calls = new Map<string, unknown>(CALLS.map((call) => [call, engine[call]]))
   const missing = CALLS.filter((call) => typeof calls.get(call) !== 'function')

@@ -1,7 +1,7 @@
 /**
- * What an agent does for a data plane in another process (`--own-data`) besides movements: it has
- * the copies of that store compared with those of the others, as it would its own. Loaded only
- * where there is such a store.
+ * The data plane for an external store (`--own-data`). In addition to range movements, the agent
+ * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
+ * store. This module is loaded only with `--own-data`.
  */
 import type { Address } from '../../base/machine.js'
 import type { Node, NodeCommand } from '../../cluster/node.js'
@@ -43,12 +43,13 @@ export function openOwnData(
   })
   const { replica } = store
   const answers: Answering = {
-    // Only the store itself knows how many marks of deleted rows it has.
+    // The agent does not know how many tombstones the external store has.
     marks: { of: () => 0 },
     said: (question) => new Promise((resolve) => replica.answer(question, resolve)),
   }
   const versions = { boundsNow: () => Promise.resolve(replica.bounds) }
-  // How much the store holds and does is not known here: a piece that takes too long is halved.
+  // The external store's size and load are unknown. Repair adapts by halving any segment that takes
+  // too long.
   const unknown = { size: () => 0, isBusy: () => false }
   const repairer = new Repairer({ sight, rpc, versions, answers, ...unknown, time: machineClock })
   const repairNow = new RepairNow({ rpc, sight, proving: repairer })

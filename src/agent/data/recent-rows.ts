@@ -1,30 +1,29 @@
 /**
- * Rows that were read or written last. To read one of them again takes no thread and no turn of the event
- * loop, and never waits for a disk that hangs.
+ * A cache of recently read or written rows. A hit needs no worker thread or event-loop tick, and
+ * never blocks on a hung disk.
  *
- * Rows lie in two generations. When the young one is full it becomes the old one, and what was old is
- * forgotten unless somebody has asked for it meanwhile.
+ * Eviction uses two generations. When the young generation is full it becomes the old one, and the
+ * previous old one is discarded. Reading a row moves it to the young generation.
  */
 
-/** Bytes of one generation. */
 const GENERATION = 2 * 1024 * 1024
-/** A longer value is not kept: to read it takes longer than to ask the disk. */
+/** Larger values are not cached, because their size outweighs the fixed cost of a disk read. */
 const LONGEST = 16 * 1024
-/** What a row takes in memory beside its bytes, about. */
+/** Approximate memory per cached row, in addition to its key and value. */
 const OVERHEAD = 256
 
-/** null: there is no such row. */
+/** null means that the row is known not to exist. */
 type Value = Uint8Array | null
 
 export class RecentRows {
-  /** Bounded: GENERATION. */
+  /** Bounded by `GENERATION`. */
   private young = new Map<string, Value>()
-  private old = new Map<string, Value>() // bounded: GENERATION
+  private old = new Map<string, Value>() // bounded by `GENERATION`
   private bytes = 0
-  /** Reads under way by row, the last of each; bounded by those who wait for them. */
+  /** The ID of the latest in-flight read of each row; bounded by the waiting callers. */
   private readonly reads = new Map<string, object>()
 
-  /** undefined where it is not known. */
+  /** Returns undefined on a cache miss. */
   get(key: Uint8Array): Value | undefined {
     const name = nameOf(key)
     const found = this.young.get(name)
@@ -34,7 +33,7 @@ export class RecentRows {
     return former
   }
 
-  /** What a read gives is kept, unless the row was changed while it was read. */
+  /** Awaits a read and caches its result, unless the row was written in the meantime. */
   async reading(key: Uint8Array, read: Promise<Value>): Promise<Value> {
     const name = nameOf(key)
     const own = {}
@@ -49,9 +48,11 @@ export class RecentRows {
   }
 
   /**
-   * The disk has this value now; undefined: nobody knows what it has.
+   * Records the row's new value on disk. Pass undefined if the value is unknown, to invalidate the
+   * entry.
    *
-   * @param isOneOfMany a row of a long batch, such as a copied range: it is kept only in the place of its former value
+   * @param isOneOfMany true for a row in a bulk write, such as a streamed range; it is cached only
+   *   if it was cached before
    */
   changed(key: Uint8Array, value: Value | undefined, isOneOfMany = false): void {
     const name = nameOf(key)
@@ -69,7 +70,7 @@ export class RecentRows {
   }
 
   private keep(name: string, value: Value): void {
-    // The bytes may be a part of a longer buffer, which is not to be kept for them.
+    // Copy the value, because it may be a view that would keep a much larger buffer alive.
     if (value === null || value.length <= LONGEST) this.add(name, value && new Uint8Array(value))
     else this.young.delete(name)
   }

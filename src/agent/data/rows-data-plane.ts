@@ -1,6 +1,7 @@
 /**
- * The data plane of an agent that keeps rows itself (`--kv`): its store and its log on the disk, the transport on the
- * agent's port, and what works with them (`RowServices`). Loaded only there.
+ * The data plane of an agent with the embedded key-value store (`--kv`). Wires together the store
+ * and log on disk, the RPC transport on the agent's port, and `RowServices`. This module is loaded
+ * only with `--kv`.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
 import { errorText } from '../../base/thrown.js'
@@ -39,8 +40,10 @@ import type { Traffic } from './rpc-wire.js'
 const MIB = 1024 * 1024
 
 /**
- * @param storage the engine for rows, instead of the one that the settings name
- * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing, rows.other-engine
+ * Opens the store and creates the services that use it.
+ * @param storage an engine that overrides the one in the settings
+ * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing,
+ *   rows.other-engine
  */
 export async function openData(
   configuration: Configuration,
@@ -66,7 +69,7 @@ export async function openData(
   let command: (command: NodeCommand) => void = () => undefined
   let findings: OwnFindings | undefined
   let load: LoadReport | undefined
-  /** What ends the reports; bounded: one of copies and one of repair. */
+  /** Functions that stop the periodic reports; bounded: one for streaming and one for repair. */
   let reports: readonly (() => void)[] = []
 
   const tellEarlier = (): Advice => {
@@ -80,7 +83,7 @@ export async function openData(
     rpc,
     say,
     settings: { rate: copyRate * MIB, linkRate: copyLinkRate * MIB, parallel: copyParallel },
-    // In one turn of the event loop the requests of many clients and nodes arrive.
+    // Yield for one event-loop tick, so that writes from many clients and nodes share a batch.
     versions: new VersionedStore(stored, () => machineClock.sleep(0)),
     time: machineClock,
     hash: () => new BufferedHash(),
@@ -104,7 +107,8 @@ export async function openData(
     },
   })
   const { keyValue, snapshots, repairNow, cleaner, mover, repairer } = services
-  // Rows of released builds have no sums yet. Where the disk is full or damaged the next start goes on with it.
+  // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
+  // resumes the migration.
   const ending = new AbortController()
   const summing = stored.addChecksums(ending.signal).catch(() => undefined)
 
@@ -155,7 +159,11 @@ export async function openData(
   }
 }
 
-/** Opens what the data directory has of rows; where that fails nothing is left open. @param time that of the cluster */
+/**
+ * Opens the row store, streaming log, hints and missed-write log. On failure, closes everything
+ * that was opened.
+ * @param time returns the cluster time
+ */
 async function openRows(
   { dataDir, dataReserve, storage: name }: Configuration,
   open: OpenEngine | undefined,

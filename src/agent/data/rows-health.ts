@@ -1,6 +1,6 @@
 /**
- * Reports when the store refuses all rows, as with a full disk or without file descriptors, and when it takes
- * them again. The store is also probed, so that this is known while no client writes.
+ * Reports when the store starts to reject all writes (for example on a full disk, or without free
+ * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
  */
 import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
 import type { AdvisedStep } from '../../base/advice.js'
@@ -9,13 +9,12 @@ import { ifLost } from '../disk/rows-directory.js'
 import type { Log } from '../events/log.js'
 import type { OwnFindings } from '../health/own-findings.js'
 
-/** Milliseconds between two probes. */
 const PERIOD = 10_000
 
 const CUT = createFinding('rows.engine', {})
 
 export class RowsHealth {
-  /** Writes and probes that were refused. */
+  /** The number of failed writes and probes. */
   refusals = 0
   private readonly say: Log['say']
   private readonly renewed: () => readonly AdvisedStep[]
@@ -24,13 +23,16 @@ export class RowsHealth {
   private timer: NodeJS.Timeout | undefined
   private isCut = false
 
-  /** @param renewed how this host gets a new disk while its agent runs */
+  /** @param renewed returns the steps for replacing this host's disk while its agent is running */
   constructor(say: Log['say'], renewed: () => readonly AdvisedStep[] = () => []) {
     this.say = say
     this.renewed = renewed
   }
 
-  /** Begins to probe. @param probe has the store report to `hear` whether it would take a write */
+  /**
+   * Starts periodic probing.
+   * @param probe makes the store report to `hear` whether it would accept a write
+   */
   begin(findings: Pick<OwnFindings, 'tell' | 'over'>, probe: () => Promise<void>): void {
     this.findings = findings
     this.trouble = undefined
@@ -43,7 +45,7 @@ export class RowsHealth {
     clearInterval(this.timer)
   }
 
-  /** The engine reads or drops only the beginning of a span. */
+  /** Reports, once, that the engine scans or drops only the beginning of a key range. */
   readonly cut = (): void => {
     if (this.isCut) return
     this.isCut = true
@@ -51,7 +53,10 @@ export class RowsHealth {
     this.say('warn', describeFinding(CUT).text)
   }
 
-  /** Takes the result of a write or a probe. Each kind of trouble is reported once, although its numbers change. */
+  /**
+   * Handles the result of a write or probe. Repeated errors of the same kind are reported once,
+   * even if the figures in their messages differ.
+   */
   readonly hear = (trouble: StorageError | undefined): void => {
     if (trouble !== undefined) this.refusals++
     const former = this.trouble

@@ -1,6 +1,6 @@
 /**
- * The asking end of a connection. It introduces itself, then sends questions and opens streams, each with a
- * number of its own. When the connection ends, all of them fail.
+ * The client end of an RPC connection. It sends the handshake, then multiplexes requests and
+ * streams by call ID. When the connection closes, all open calls fail.
  */
 import type { Socket } from 'node:net'
 import { OpenCalls, type OpenCall } from '../../base/open-calls.js'
@@ -11,14 +11,20 @@ import { NO_ROOM, type Frame } from './rpc-frame.js'
 import { introductionBytes, MAGIC, type Introduction } from './rpc-hello.js'
 import { Wire, type Traffic, type WireEnding } from './rpc-wire.js'
 
-/** A question or a stream under way. */
+/** An in-flight request or stream. */
 interface FramedCall extends OpenCall {
-  /** Takes a frame with its number. @returns whether the call is over */
+  /**
+   * Handles a frame with this call's ID.
+   * @returns whether the call is finished
+   */
   frame(frame: Frame): boolean
 }
 
 interface Listener {
-  /** A question got no answer in time, and nothing else came meanwhile: the connection may be dead. */
+  /**
+   * Called if a request timed out and no bytes arrived in the meantime, so the connection may be
+   * dead.
+   */
   silent(): void
   ended(): void
 }
@@ -46,7 +52,7 @@ export class ClientConnection {
     this.wire.send('hello', 0, undefined, introductionBytes(own))
   }
 
-  /** Whether nothing is under way. */
+  /** Whether no calls are in flight. */
   get idle(): boolean {
     return this.calls.size === 0
   }
@@ -69,7 +75,10 @@ export class ClientConnection {
     })
   }
 
-  /** The pieces of a stream, which are requested as they are read. To leave a stream, close the connection. */
+  /**
+   * Opens a stream and yields its chunks, with credit-based flow control. To abandon a stream,
+   * close the connection.
+   */
   async *open(
     method: string,
     body: Uint8Array,
@@ -85,7 +94,7 @@ export class ClientConnection {
     yield* stream.pieces(timeout)
   }
 
-  /** Closes the connection when nothing is under way any more. */
+  /** Closes the connection once all in-flight calls have finished. */
   retire(): void {
     this.calls.retire()
   }
@@ -96,7 +105,10 @@ export class ClientConnection {
     this.calls.failAll(why)
   }
 
-  /** A frame has 32 bits for the number, and 0 is that of the connection: a busy one uses them up within days. */
+  /**
+   * Call IDs have 32 bits and wrap around, which takes only days on a busy connection. ID 0 is
+   * reserved for the connection itself.
+   */
   private nextCall(): number {
     return (this.last = (this.last % 0xffff_ffff) + 1)
   }
@@ -130,7 +142,7 @@ function denial({ head, body }: Frame): RpcError {
   return new RpcError(NO_ROOM.equals(head) ? 'refused' : 'foreign', textOf(body))
 }
 
-/** An agent without --kv takes the introduction for junk, and closes the connection. */
+/** An agent without --kv treats the handshake as malformed input and closes the connection. */
 const UNWELCOME =
   'the peer closed the connection during the handshake: it has stopped, or runs without the key-value store'
 
@@ -158,7 +170,7 @@ function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString()
 }
 
-/** Credit is given in such portions, so that not every piece costs a frame. */
+/** Credit is granted in batches of this size, to avoid a credit frame for every chunk. */
 const PORTION = CREDIT_BYTES / 8
 
 interface Ending {
@@ -166,12 +178,12 @@ interface Ending {
 }
 
 /**
- * The receiving end of a stream. The sender may send as many bytes as it has credit for. They wait here until they are
- * read, and then the sender gets new credit.
+ * The receiving end of a stream. The sender may send as many bytes as it has credit for. Chunks are
+ * buffered here, and reading them grants the sender new credit.
  */
 class IncomingStream {
   private readonly credit: (bytes: number) => void
-  /** Pieces that were not read yet; at most CREDIT_BYTES and one piece. */
+  /** Bounded by `CREDIT_BYTES` plus one chunk. */
   private readonly waiting: Piece[] = []
   private owed = 0
   private ending: Ending | undefined
@@ -181,7 +193,10 @@ class IncomingStream {
     this.credit = credit
   }
 
-  /** Takes a frame of the stream. @returns whether the stream is over */
+  /**
+   * Handles a frame of this stream.
+   * @returns whether the stream is finished
+   */
   frame({ kind, head, body }: Frame): boolean {
     if (kind === 'piece') this.waiting.push({ position: head, bytes: body })
     else if (kind === 'end') this.ending = { error: undefined }
@@ -195,7 +210,10 @@ class IncomingStream {
     this.wake()
   }
 
-  /** The pieces, as they come. @param timeout the longest time without one */
+  /**
+   * Yields chunks as they arrive.
+   * @param timeout the longest wait for a chunk, in milliseconds
+   */
   async *pieces(timeout: number): AsyncGenerator<Piece, void, undefined> {
     for (;;) {
       const piece = this.waiting.shift()

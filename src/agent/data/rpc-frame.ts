@@ -24,31 +24,35 @@ export type FrameKind = (typeof frameKinds)[number]
 
 export interface Frame {
   readonly kind: FrameKind
-  /** The number of its question or stream; 0 for the connection itself. */
+  /** The ID of the request or stream; 0 for the connection itself. */
   readonly call: number
-  /** The method of a question, or the position of a piece. */
+  /** The method name of a request, or the position of a stream chunk. */
   readonly head: Buffer
   readonly body: Uint8Array
 }
 
 /**
- * The head of a `deny` that is only for want of room: the other side may try again. Agents of earlier releases
- * read only the body, which says why.
+ * The head of a `deny` frame sent because the connection limit is reached, so the peer may retry.
+ * Older agents ignore the head and read only the reason in the body.
  */
 export const NO_ROOM = Buffer.from('no room')
 
-/** The longest head: it may hold the longest key of a store and a method. */
+/** Large enough for the longest storage key plus a method name. */
 const HEAD_BYTES = 96 * 1024
-/** The longest frame, without its header. */
+/** The maximum frame size, excluding the header. */
 export const FRAME_BYTES = PIECE_BYTES + HEAD_BYTES
-/** The bytes of a header. */
 export const HEADER = 16
 
 const NOTHING = new Uint8Array()
-/** Bytes up to which a body is copied behind its head: a part of its own costs more. */
+/**
+ * Bodies up to this size are copied into the header's buffer, which is cheaper than a separate
+ * write.
+ */
 const COPIED = 4096
 
-/** A frame as parts to write one after the other, so that a long body need not be copied. */
+/**
+ * Encodes a frame as a list of buffers to write in order, so that a large body need not be copied.
+ */
 export function framed(
   kind: FrameKind,
   call: number,
@@ -69,17 +73,22 @@ export function framed(
   return isCopied ? [front] : [front, body]
 }
 
-/** Why a connection has to be closed. */
+/** A framing error, after which the connection must be closed. */
 export type FrameFault = 'oversized' | 'damaged'
 
-/** Cuts a byte stream into frames. */
+/** Splits a byte stream into frames. */
 export class FrameCutter {
-  /** The longest frame that is accepted; shorter before the other side has introduced itself. */
+  /** The largest accepted frame size. It is lower until the handshake completes. */
   limit = FRAME_BYTES
-  /** The frame that is not whole yet; at first its header alone is awaited. */
+  /**
+   * The partially received frame. Until its header has arrived, only the header's size is expected.
+   */
   private frame = new Gathering(HEADER)
 
-  /** Passes on the frames that are complete with this piece. @returns why no further ones can come, if so */
+  /**
+   * Consumes a chunk and passes each completed frame to the callback.
+   * @returns the framing error, if any
+   */
   push(piece: Uint8Array, take: (frame: Frame) => void): FrameFault | undefined {
     for (let offset = 0; offset < piece.length;) {
       offset += this.frame.take(piece.subarray(offset))
@@ -107,7 +116,10 @@ function frameIn(bytes: Buffer): Frame | undefined {
   return { kind, call, head: bytes.subarray(HEADER, end), body: bytes.subarray(end) }
 }
 
-/** The CRC-32 of `bytes` after others. Node's `crc32` ignores the value before for some empty arrays. */
+/**
+ * Extends the CRC-32 `before` with `bytes`. Works around Node's `crc32`, which ignores the initial
+ * value for some empty arrays.
+ */
 export function crcOf(bytes: Uint8Array, before: number): number {
   return bytes.length === 0 ? before : crc32(bytes, before)
 }

@@ -1,23 +1,24 @@
 /**
- * How a connection of the data plane begins: with eight bytes that no frame of gossip begins with, so that both
- * can share a port, and then an introduction. Nodes of different clusters never exchange a row.
+ * The handshake of a data-plane connection. It starts with an eight-byte magic that no gossip frame
+ * starts with, so that both protocols can share a port. The node's identity follows, so that nodes
+ * of different clusters never exchange rows.
  */
 import { beginning, encoded, struct, text, type Infer } from '../../base/codec.js'
 
-/** A frame of gossip begins with its length, which is at most 1 MiB, so its first byte is 0. */
+/** A gossip frame starts with its length, which is at most 1 MiB, so its first byte is always 0. */
 export const MAGIC = Buffer.from('MURMdat1', 'latin1')
 
-/** The longest introduction that is accepted. It leaves room for fields of later releases. */
+/** Leaves space for fields that later versions may add. */
 export const INTRODUCTION_BYTES = 4096
 
 const Hello = struct({
   cluster: text(64),
-  /** '' where this node belongs to no ring yet. */
+  /** Empty if this node has not joined a ring yet. */
   clusterId: text(64),
-  /** Where other nodes reach this one. */
+  /** The address at which other nodes reach this node. */
   address: text(64),
 })
-/** Who a node is, and of which cluster. */
+/** Identifies a node and its cluster. */
 export type Introduction = Infer<typeof Hello>
 
 export function introductionBytes(introduction: Introduction): Uint8Array {
@@ -28,7 +29,7 @@ export function readIntroduction(bytes: Uint8Array): Introduction | undefined {
   return beginning(Hello, bytes)
 }
 
-/** Why two nodes must not exchange rows; undefined when they may. */
+/** Returns the reason why two nodes must not exchange rows, or undefined if they may. */
 export function objection(own: Introduction, other: Introduction): string | undefined {
   if (own.cluster !== other.cluster)
     return `this node belongs to cluster ${own.cluster}, not ${other.cluster}`

@@ -1,6 +1,6 @@
 /**
- * The answering end of a connection. It checks the introduction of the other side, answers its questions, and
- * sends the pieces of its streams as far as there is credit for them.
+ * The server end of an RPC connection. It validates the peer's handshake, responds to requests, and
+ * sends stream chunks as the peer grants credit.
  */
 import type { Socket } from 'node:net'
 import { CREDIT_BYTES, type Piece, type Service } from '../../base/rpc.js'
@@ -10,16 +10,17 @@ import { INTRODUCTION_BYTES, MAGIC, objection, readIntroduction } from './rpc-he
 import type { Introduction } from './rpc-hello.js'
 import { Wire, type Traffic } from './rpc-wire.js'
 
-/** Questions of one connection that are answered at a time. Further ones are not read until one has ended. */
+/** Per connection. At this limit the server stops reading until a request completes. */
 const QUESTIONS = 256
-/** The most streams of one connection. A peer opens each on a connection of its own, so this only stops misuse. */
+/**
+ * Per connection. Peers open each stream on its own connection, so this limit only guards against
+ * misuse.
+ */
 const STREAMS = 64
-/** Milliseconds within which the other side must introduce itself. */
 export const HELLO_TIMEOUT = 10_000
 
-/** A stream to the other side. */
 interface OutgoingStream {
-  /** Bytes that the other side still has room for. */
+  /** The number of bytes that the peer is ready to receive. */
   credit: number
   /** Whether the connection has ended. */
   left: boolean
@@ -27,16 +28,16 @@ interface OutgoingStream {
   wake: () => void
 }
 
-/** Bytes of questions of one connection that are answered at a time, like QUESTIONS. */
+/** Limits the total body size of the requests being handled on one connection. */
 export const QUESTION_BYTES = 16 * 1024 * 1024
 
-/** What a connection needs of the transport. */
+/** What a server connection needs from the transport that accepted it. */
 export interface ConnectionHost {
-  /** Who this node is. */
+  /** Returns this node's identity. */
   readonly introduce: () => Introduction
   readonly service: () => Service | undefined
   readonly traffic: Traffic
-  /** Called when the other side has introduced itself. */
+  /** Called when the peer's handshake has been accepted. */
   introduced(): void
   /** Called when the connection has ended. */
   ended(): void
@@ -45,9 +46,9 @@ export interface ConnectionHost {
 export class ServerConnection {
   private readonly wire: Wire
   private readonly host: ConnectionHost
-  /** The other side; undefined before it has introduced itself. */
+  /** The peer's identity; undefined until the handshake completes. */
   private other: Introduction | undefined
-  /** The streams by number; at most STREAMS. */
+  /** Open streams by call ID; at most `STREAMS`. */
   private readonly streams = new Map<number, OutgoingStream>()
   private turnedAway = false
   private questions = 0
@@ -65,12 +66,14 @@ export class ServerConnection {
     this.wire.expect(HELLO_TIMEOUT, INTRODUCTION_BYTES)
   }
 
-  /** Takes bytes that were read before the connection was known to be one of the data plane. */
+  /**
+   * Processes bytes that were read before the connection was identified as a data-plane connection.
+   */
   take(piece: Buffer): void {
     this.wire.take(piece)
   }
 
-  /** Ends the connection because this node has too many. The other side is told why. */
+  /** Closes the connection because this node has too many, and sends the peer the reason. */
   turnAway(why: string): void {
     this.turnedAway = true
     this.wire.send('deny', 0, NO_ROOM, Buffer.from(why))
@@ -123,7 +126,7 @@ export class ServerConnection {
   private async answer({ call, head, body }: Frame, { address }: Introduction): Promise<void> {
     this.count(1, body.length)
     try {
-      // A peer that does not read its answers gets no further ones.
+      // Backpressure: do not handle more requests from a peer that is not reading its responses.
       if (!this.wire.hasRoom) await this.wire.room()
       const answer = await this.serving().answer(head.toString(), body, address)
       this.wire.send('answer', call, undefined, answer)
@@ -134,7 +137,7 @@ export class ServerConnection {
     this.count(-1, -body.length)
   }
 
-  /** Stops reading while there is too much to answer. */
+  /** Updates the in-flight totals, and pauses reading while they are at their limits. */
   private count(questions: number, bytes: number): void {
     const before = this.isFull
     this.questions += questions

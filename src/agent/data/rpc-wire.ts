@@ -1,6 +1,6 @@
 /**
- * A connection of the data plane's transport that sends and receives frames. Senders of many frames wait for
- * `room` first, which bounds the memory for unsent bytes.
+ * Sends and receives RPC frames on a socket. Callers that send many frames first await `room`,
+ * which bounds the memory used by unsent bytes.
  */
 import type { Socket } from 'node:net'
 import { compareBytes } from '../../base/byte-order.js'
@@ -9,17 +9,17 @@ import { TurnWriter } from '../net/turn-writer.js'
 import { FRAME_BYTES, FrameCutter, framed } from './rpc-frame.js'
 import type { Frame, FrameKind, FrameFault } from './rpc-frame.js'
 
-/** Unsent bytes above which there is no room. */
+/** Senders must wait while this many bytes are unsent. */
 const UNSENT = 1024 * 1024
 
-/** Milliseconds after which a connection is closed whose other side reads nothing. */
+/** A connection is closed if the peer reads nothing for this long while data is waiting. */
 export const UNTAKEN = 30_000
 
-/** Totals of one transport since it was made. */
+/** Cumulative counters of one transport. */
 export interface Traffic {
   bytesIn: number
   bytesOut: number
-  /** Connections that were closed because junk came on them. */
+  /** Connections closed because of malformed input. */
   junk: number
 }
 
@@ -29,11 +29,11 @@ export interface WireListener {
   ended(why: WireEnding): void
 }
 
-/** Why a connection has ended; `refused` where nobody listened. */
+/** Why a connection closed. `refused` means ECONNREFUSED. */
 export type WireEnding = 'refused' | 'lost' | FrameFault
 
 export class Wire {
-  /** Bytes that have come so far, by which callers tell whether the other side is still there. */
+  /** Total bytes received. Callers watch it to check that the peer is alive. */
   received = 0
   private readonly socket: Socket
   private readonly writer: TurnWriter
@@ -43,9 +43,9 @@ export class Wire {
   private greeting: Uint8Array
   private why: WireEnding = 'lost'
   private over = false
-  /** Whether silence of the other side ends the connection, even if nothing waits to be sent. */
+  /** Whether a socket timeout closes the connection even if nothing is waiting to be sent. */
   private mustSpeak = false
-  /** The callers that wait for room; bounded by the streams of the connection. */
+  /** Senders waiting for the socket to drain; bounded by the connection's calls. */
   private waiting: (() => void)[] = []
 
   /** @param greeting the bytes that must come before the first frame; empty for none */
@@ -90,36 +90,43 @@ export class Wire {
     for (const part of framed(kind, call, head, body)) this.raw(part)
   }
 
-  /** Whether less than UNSENT waits to be sent and nobody came before, or the connection is over. */
+  /**
+   * Whether a sender may proceed: the send buffer is below its limit and no other sender is
+   * waiting, or the connection is closed.
+   */
   get hasRoom(): boolean {
     return this.over || (this.waiting.length === 0 && this.writer.unsent < UNSENT)
   }
 
-  /** Resolves when there is room. */
+  /** Resolves when the socket has drained enough to send more. */
   room(): Promise<void> {
     if (this.hasRoom) return Promise.resolve()
     return new Promise((resolve) => this.waiting.push(resolve))
   }
 
-  /** Stops or resumes reading. Meanwhile TCP makes the sender wait. */
+  /** Pauses or resumes reading. While paused, TCP flow control blocks the sender. */
   pause(on: boolean): void {
     if (on) this.socket.pause()
     else this.socket.resume()
   }
 
-  /** Closes the connection after so many milliseconds of silence, or at a frame of more than so many bytes. */
+  /**
+   * Closes the connection after `silence` milliseconds of inactivity, or on a frame larger than
+   * `most` bytes.
+   */
   expect(silence: number, most?: number): void {
     this.mustSpeak = true
     this.cutter.limit = most ?? this.cutter.limit
     this.socket.setTimeout(silence)
   }
 
-  /** From now on the other side may be silent, but must read what is sent. */
+  /** Lifts the handshake limits. From now on the peer may be idle, but must read what is sent. */
   settle(): void {
     this.mustSpeak = false
     this.cutter.limit = FRAME_BYTES
     this.socket.setTimeout(UNTAKEN)
-    // A host that has lost its power closes nothing: its connections would keep their seats for ever.
+    // A host that loses power never closes its connections, which would then count against the
+    // connection limit forever.
     this.socket.setKeepAlive(true, UNTAKEN)
   }
 

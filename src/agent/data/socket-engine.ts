@@ -1,6 +1,7 @@
 /**
- * An engine in another process, at a Unix socket. It answers the calls on one connection in their order. When
- * the connection breaks, all calls on it fail, and the next one connects again.
+ * Client for a storage engine in another process, reached over a Unix socket. The engine responds
+ * to the calls on a connection in order. If the connection breaks, all pending calls fail and the
+ * next call reconnects.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -9,16 +10,15 @@ import { successor, type Change, type Engine, type Entry, type Span } from '../.
 import { errorText } from '../../base/thrown.js'
 import { FrameReader } from '../net/frames.js'
 
-/** Milliseconds to wait for an engine that is started together with the agent. */
+/** How long to wait for an engine that is started together with the agent. */
 const START = 10_000
-/** The longest message, without the four bytes of its length. */
+/** The maximum message size, excluding the four-byte length prefix. */
 export const MESSAGE_BYTES = 32 * 1024 * 1024
 /**
- * The longest answer. Some engines give a hundred rows at a time, whatever they weigh: more than the MESSAGE_BYTES that
- * they are told to keep to.
+ * Twice the documented limit, because some engines return a hundred rows at a time regardless of
+ * their size.
  */
 const ANSWER_BYTES = 2 * MESSAGE_BYTES
-/** Milliseconds between two attempts. */
 const AGAIN = 200
 
 interface Waiting {
@@ -34,7 +34,11 @@ export class SocketEngine implements Engine {
     this.path = path
   }
 
-  /** @param patience milliseconds for an engine that does not listen yet @throws the error of the last attempt */
+  /**
+   * Connects to the engine, retrying until it is listening.
+   * @param patience how long to retry, in milliseconds
+   * @throws the error of the last attempt
+   */
   static async open(path: string, patience = START): Promise<SocketEngine> {
     const engine = new SocketEngine(path)
     for (let left = patience; ; left -= AGAIN) {
@@ -60,7 +64,9 @@ export class SocketEngine implements Engine {
     )
   }
 
-  /** Asks for one batch after the other, each from where the last one ended, so that the engine needs no cursor. */
+  /**
+   * Requests each batch from the key after the previous one, so that the engine needs no cursor.
+   */
   async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
     for (let next = from; ;) {
       const entries = entriesOf(await this.ask('scan', [next, to]))
@@ -98,7 +104,7 @@ export class SocketEngine implements Engine {
 class Connection {
   private readonly socket: Socket
   private readonly frames = new FrameReader(ANSWER_BYTES)
-  /** The calls that wait for answers, in their order; bounded by the callers. */
+  /** Calls awaiting a response, oldest first; bounded by the callers. */
   private readonly waiting: Waiting[] = []
 
   private constructor(socket: Socket) {
@@ -106,7 +112,7 @@ class Connection {
     socket.on('data', (piece: Buffer) => this.take(piece))
   }
 
-  /** @param over is called when the connection has ended, or could not be made */
+  /** @param over called when the connection closes or cannot be established */
   static async open(path: string, over: () => void): Promise<Connection> {
     const socket = connect({ path })
     try {
@@ -133,7 +139,9 @@ class Connection {
     })
   }
 
-  /** Does not wait for the other side: an engine that hangs would keep the process from ending. */
+  /**
+   * Closes without waiting for the engine, since a hung engine would keep the process from exiting.
+   */
   close(): void {
     this.socket.destroy()
   }
@@ -173,12 +181,12 @@ function textOf(field: FrameField | undefined): string {
 
 const SIZE = 4
 
-// A message is a list of fields, and a field is some bytes or null, which is simple to write in any language: docs/engines.md
-// has an example.
+// A message is a list of fields, each either bytes or null. The format is simple to implement in
+// any language; docs/engines.md has an example.
 
 export type FrameField = Uint8Array | null
 
-/** A message, with its length before it. */
+/** Encodes a message with its length prefix. */
 export function messageBytes(fields: readonly FrameField[]): Buffer {
   const size = fields.reduce((sum, field) => sum + SIZE + (field?.length ?? 0), 0)
   const bytes = Buffer.allocUnsafe(SIZE + size)
@@ -192,7 +200,7 @@ export function messageBytes(fields: readonly FrameField[]): Buffer {
   return bytes
 }
 
-/** The fields of a message without its length; undefined where it is junk. */
+/** Decodes a message whose length prefix has been removed. Returns undefined if it is malformed. */
 export function fieldsIn(message: Uint8Array): readonly FrameField[] | undefined {
   const bytes = Buffer.from(message.buffer, message.byteOffset, message.length)
   const fields: FrameField[] = []

@@ -1,6 +1,7 @@
 /**
- * A store over an engine that adds a checksum to each value, and removes it again. A value that has changed on
- * the disk is a DamagedRow, never an answer; callers mend it from the other replicas.
+ * Wraps an engine, adding a checksum to each value on write and verifying it on read. A corrupt
+ * value is never returned: the read throws `DamagedRow`, and the caller repairs the row from other
+ * replicas.
  */
 import { crc32 } from 'node:zlib'
 import { at } from '../../base/assert.js'
@@ -18,17 +19,23 @@ import { BufferedHash } from './buffered-hash.js'
 import { RecentRows } from './recent-rows.js'
 import { crcOf } from './rpc-frame.js'
 
-/** Rows of one batch: clients who each wait for their own write rarely come to so many, and an import brings more. */
+/**
+ * A larger batch is treated as a bulk write and not added to the cache. Imports exceed this size;
+ * batches of individual client writes rarely do.
+ */
 const MANY = 256
 
 export class SummedStorage implements Storage {
   private readonly engine: Engine & Pick<Storage, 'getEach'>
   private readonly rows = new RecentRows()
-  /** Whether a write was refused since the last one that succeeded, with which it may still appear. */
+  /**
+   * Whether a write has failed since the last successful one. Its changes may still become visible
+   * with the next successful write.
+   */
   private inDoubt = false
   /**
-   * Whether some values may be those of a released build, without checksums. What counts for a read is what held when
-   * it began: a long scan still sees the values of then.
+   * Whether some values may predate checksums. Each read uses the flag's value from when the read
+   * started, because a long scan still sees the data of that time.
    */
   protected hasOlder: boolean
 
@@ -57,7 +64,7 @@ export class SummedStorage implements Storage {
     try {
       await this.engine.write(changes.map(withSum))
     } catch (error) {
-      // The changes may be there or not.
+      // The changes may or may not have been stored, so invalidate their cache entries.
       for (const { key } of changes) this.rows.changed(key, undefined)
       this.inDoubt = true
       throw error
@@ -103,7 +110,7 @@ export class SummedStorage implements Storage {
     return this.engine.close()
   }
 
-  /** Forgets the rows in memory: the engine may have others. */
+  /** Clears the row cache, for use when the engine's contents may have changed. */
   protected forget(): void {
     this.rows.clear()
   }
@@ -115,14 +122,18 @@ export class SummedStorage implements Storage {
   }
 }
 
-/** The value without its checksum. @param mayLack see `valueIn` @throws {DamagedRow} */
+/**
+ * Verifies and removes the checksum.
+ * @param mayLack whether values without a checksum are accepted
+ * @throws {DamagedRow}
+ */
 function checked(key: Uint8Array, stored: Uint8Array, mayLack: boolean): Uint8Array {
   const value = valueIn(key, stored, mayLack)
   if (value === undefined) throw damagedRow(key)
   return value
 }
 
-/** The change with the checksum that is stored before the value. */
+/** Returns the change with a checksum prepended to its value. */
 export function withSum({ key, value }: Change): Change {
   return { key, value: value && summed(key, value) }
 }
@@ -132,17 +143,21 @@ export function damagedRow(key: Uint8Array, cause?: unknown): DamagedRow {
 }
 
 /**
- * A stored value is this mark, the CRC-32 of key and value, then the value. Released builds stored the value alone; none of
- * their values begins with the mark. Once all values of a store have checksums the mark is not looked at, because a damaged
- * compressed block can change every byte, the mark included.
+ * A stored value consists of this magic number, the CRC-32 of key and value, and the value. Legacy
+ * values have no header, and never start with the magic number. Once all values in a store have
+ * checksums, the magic number is ignored, because a corrupt compressed block can change any byte of
+ * it.
  */
 const MARK = 0xc5f1e3d9
 const MARK_BYTES = 4
 const HEAD_BYTES = MARK_BYTES + 4
-/** A mark with up to so many changed bits still counts as a mark: the value is damaged, not an old one. */
+/**
+ * A magic number with up to this many flipped bits still matches, so the value is not mistaken for
+ * a legacy value.
+ */
 const FLIPPED_MAX = 2
 
-/** The bytes to store for a value. */
+/** Prepends the magic number and checksum to a value. */
 export function summed(key: Uint8Array, value: Uint8Array): Uint8Array {
   const bytes = Buffer.allocUnsafe(HEAD_BYTES + value.length)
   bytes.writeUInt32BE(MARK, 0)
@@ -151,13 +166,13 @@ export function summed(key: Uint8Array, value: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** Whether a value was stored with a checksum, even if it is damaged now. */
+/** Whether a value was stored with a checksum, even if it is now corrupt. */
 export function hasSum(stored: Uint8Array): boolean {
   return stored.length >= HEAD_BYTES && bitsIn(wordAt(stored, 0) ^ MARK) <= FLIPPED_MAX
 }
 
 /**
- * The value without its checksum; undefined where it is damaged.
+ * Verifies and removes the checksum. Returns undefined if the value is corrupt.
  *
  * @param mayLack whether the store may still have values without checksums
  */

@@ -1,7 +1,8 @@
 /**
- * The embedded transport of the data plane: frames over TCP, on the port of the agent. Questions to one peer
- * share a connection, or one for each lane. Every stream has a connection of its own, so that questions do not
- * wait behind bulk data. After a connection has broken, a stream goes on over a new one; questions fail.
+ * The built-in transport of the data plane: frames over TCP, on the agent's port. Requests to a
+ * peer share one connection per lane. Each stream has its own connection, so that requests do not
+ * queue behind bulk data. If a connection breaks, its requests fail, while a stream resumes on a
+ * new connection.
  */
 import type { Socket } from 'node:net'
 import type { Address, Millis } from '../../base/machine.js'
@@ -18,23 +19,26 @@ import { MAGIC } from './rpc-hello.js'
 import type { Traffic } from './rpc-wire.js'
 
 /**
- * The most connections for questions: enough for two lanes to each node of a cluster of 1,000. A further one
- * closes a connection on which nothing is under way.
+ * Enough for two lanes to each node of a 1,000-node cluster. At the limit, opening a connection
+ * closes an idle one.
  */
 const PEERS = 2048
 /**
- * The most connections from other nodes: a cluster of 1,000 needs two for each, and some for movements. A further
- * one takes the place of one that has not introduced itself, or is refused.
+ * A 1,000-node cluster needs two per node, plus some for streaming. At the limit, a new connection
+ * evicts one that has not completed its handshake, or is rejected.
  */
 export const ANSWERED = 4096
 
-/** How a `TcpRpc` reaches other agents, and what limits it. */
+/** Connection settings and limits of a `TcpRpc`. */
 export interface RpcOptions {
-  /** Who this node is: called for each connection, because a node may join a ring meanwhile. */
+  /**
+   * Returns this node's identity. Called for each connection, because the node may have joined a
+   * ring since the last one.
+   */
   readonly introduce: () => Introduction
-  /** Begins to connect. */
+  /** Starts connecting to a peer. */
   readonly dial: (to: Address) => Socket
-  /** The most connections from other nodes, instead of ANSWERED. */
+  /** The maximum number of inbound connections. Defaults to `ANSWERED`. */
   readonly most?: number
 }
 
@@ -43,11 +47,13 @@ export class TcpRpc implements Rpc {
   readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, junk: 0 }
   private readonly options: RpcOptions
   private service: Service | undefined
-  /** The connections for questions by peer and lane, oldest first; at most PEERS. */
+  /** Outbound request connections by peer and lane, oldest first; at most `PEERS`. */
   private readonly forQuestions = new Map<string, ClientConnection>()
-  /** All connections that this node has made, those of streams too; bounded by PEERS and the streams. */
+  /** All outbound connections; bounded by `PEERS` plus the open streams. */
   private readonly clients = new Set<ClientConnection>()
-  /** The connections of other nodes. One that has not introduced itself counts as idle. */
+  /**
+   * Inbound connections. Each counts as idle, and so can be evicted, until its handshake completes.
+   */
   private readonly servers: Seats<ServerConnection>
   private closed = false
 
@@ -60,14 +66,20 @@ export class TcpRpc implements Rpc {
     this.service = service
   }
 
-  /** Takes a connection to the agent's port if it is one of the data plane. @returns whether it is */
+  /**
+   * Accepts a connection to the agent's port if its first byte marks it as a data-plane connection.
+   * @returns whether it was accepted
+   */
   claim(socket: Socket, first: Buffer): boolean {
     if (first[0] !== MAGIC[0]) return false
     this.accept(socket, first)
     return true
   }
 
-  /** Takes a connection of another node. @param first the bytes that were read already */
+  /**
+   * Accepts an inbound connection.
+   * @param first bytes that were already read from the socket
+   */
   accept(socket: Socket, first?: Buffer): void {
     if (this.closed) {
       socket.destroy()
@@ -109,7 +121,7 @@ export class TcpRpc implements Rpc {
     return Promise.resolve()
   }
 
-  /** A stream over a connection of its own. */
+  /** Reads a stream over a dedicated connection. */
   private async *pieces(
     ...[to, ...question]: readonly [Address, string, Uint8Array, Uint8Array, Millis]
   ): AsyncGenerator<Piece, void, undefined> {
@@ -135,12 +147,16 @@ export class TcpRpc implements Rpc {
     return client
   }
 
-  /** Connects to a node. @param key under which `forQuestions` has the connection; '' for a stream */
+  /**
+   * Connects to a node.
+   * @param key the connection's key in the request pool; empty for a stream
+   */
   private dial(to: Address, key = ''): ClientConnection {
     if (this.closed) throw closed()
     const { dial, introduce } = this.options
     const socket = dial(to)
-    // Further questions get a new connection. Those under way go on to their end, for each has a deadline of its own.
+    // New requests get a new connection. In-flight requests finish on the old one, each under its
+    // own deadline.
     const replace = (): void => {
       if (this.forget(key, client)) client.retire()
     }
@@ -152,12 +168,15 @@ export class TcpRpc implements Rpc {
       },
     })
     this.clients.add(client)
-    // The keys of this connection are outdated.
+    // Emitted when the connection's encryption keys are outdated.
     socket.once(STALE, replace)
     return client
   }
 
-  /** Keeps further questions off a connection. @returns whether it was one for questions */
+  /**
+   * Stops new requests from using a connection.
+   * @returns whether it was in the request pool
+   */
   private forget(key: string, client: ClientConnection): boolean {
     return this.forQuestions.get(key) === client && this.forQuestions.delete(key)
   }

@@ -1,8 +1,8 @@
 /**
- * Wraps an engine that is not part of this package, so that its adapter stays simple. It makes one change at a
- * time, keeps room free on the disk, gives errors a next step, and sets a deadline for each call. After a missed
- * deadline all calls fail until the engine has answered; otherwise an old write could take effect after a newer
- * one.
+ * Wraps a third-party engine, so that its adapter can stay simple. The wrapper serializes
+ * mutations, keeps disk space free, adds a remedy to errors, and puts a deadline on each call.
+ * After a missed deadline, all calls fail until the engine has responded; otherwise an old write
+ * could take effect after a newer one.
  */
 import { setImmediate as turn } from 'node:timers/promises'
 import * as v from 'valibot'
@@ -27,61 +27,74 @@ import { errorText } from '../../base/thrown.js'
 import { monotonic } from '../system/clock.js'
 import { SummedStorage } from './summed-storage.js'
 
-/** The deadline of a call, in milliseconds. */
 export const PATIENCE = 10_000
 
 export interface EngineCare {
-  /** As `--storage` names the engine: a module, or `unix:PATH`. */
+  /** The value of `--storage`: a module path, or `unix:PATH`. */
   readonly name: string
   readonly room: DiskReserve
-  /** Told why a write was refused, and undefined when one was taken, or would be. */
+  /**
+   * Called with the error after a failed call, and with undefined after a successful write or
+   * probe.
+   */
   readonly heard?: (trouble: StorageError | undefined) => void
-  /** Instead of PATIENCE. */
+  /** The deadline of each call, in milliseconds. Defaults to `PATIENCE`. */
   readonly patience?: number
   /**
-   * Told that the engine reads or drops only the beginning of a span; it is then asked for the rest. Absent: what the
-   * engine does counts, as where it is tried.
+   * Called if the engine scans or drops only the beginning of a key range, in which case the call
+   * is repeated for the rest. If absent, there are no such retries, so that contract tests see the
+   * engine's real behaviour.
    */
   readonly onCut?: (() => void) | undefined
-  /** Told that the sentinel is there again, before further calls go on. The rows may be those of a backup. */
+  /**
+   * Called when a missing sentinel reappears, before any further call proceeds. The rows may have
+   * been restored from a backup.
+   */
   readonly onBack?: (() => void) | undefined
 }
 
-/** A scan that ends with fewer rows is not doubted: no engine has so short a page. */
+/**
+ * A scan that returns fewer rows is assumed to be complete, because no engine has pages that small.
+ */
 const LEAST_PAGE = 10
 
-/** How SQLite reports a full disk. */
 const NO_ROOM = /disk is full/i
 
-/** The key that a probe reads; any would do. */
+/** Any key would do. */
 const PROBED = Uint8Array.of(0x21)
 
-/** An entry that an engine has as long as it holds the rows of this node. */
+/** An entry whose presence shows that the engine still holds this node's rows. */
 export interface Sentinel {
   readonly key: Uint8Array
-  /** Why the engine is of no use with this value under the key; undefined where it is. */
+  /** Returns an error if the value stored under the key shows that the engine must not be used. */
   readonly objection: (stored: Uint8Array | undefined) => StorageError | undefined
 }
 
-/** Milliseconds for which a look at the sentinel counts: one for each row would double the calls. */
+/**
+ * How long a sentinel check stays valid. Checking before every row would double the number of
+ * calls.
+ */
 const SENTINEL_HOLDS = 100
 
 export class WatchedEngine implements Engine {
   private readonly engine: Engine
   private readonly care: EngineCare
-  /** The last change: the next one begins when it has ended. */
+  /** Tail of the mutation queue. Each mutation starts after the previous one has finished. */
   private last: Promise<void> = Promise.resolve()
-  /** The calls under way; bounded by the callers. */
+  /** Bounded by the callers. */
   private readonly underWay = new Set<Promise<unknown>>()
-  /** How many calls have missed their deadline and are still under way. */
+  /** The number of calls that missed their deadline and have not finished yet. */
   private overdue = 0
-  /** Scans that broke off meanwhile, and may hold a cursor or a connection; bounded by those that were under way. */
+  /**
+   * Scans aborted while a call was overdue, which may still hold a cursor or connection; bounded by
+   * the scans that were open.
+   */
   private readonly abandoned: AsyncIterator<unknown>[] = []
   private closed = false
   private sentinel: Sentinel | undefined
-  /** Whether the engine lacked the sentinel when it last answered for it. */
+  /** Whether the last completed sentinel check failed. */
   private isGone = false
-  /** The last look at the sentinel; undefined once the engine has failed, for it may come back as another. */
+  /** Cleared after any engine failure, because the engine may come back with different data. */
   private looked: { readonly at: number; readonly done: Promise<void> } | undefined
 
   constructor(engine: Engine, care: EngineCare) {
@@ -89,7 +102,7 @@ export class WatchedEngine implements Engine {
     this.care = care
   }
 
-  /** From now on no rows are read or written while the engine lacks this entry. */
+  /** From now on, reads and writes fail while the engine lacks this entry. */
   guard(sentinel: Sentinel): void {
     this.sentinel = sentinel
   }
@@ -126,9 +139,11 @@ export class WatchedEngine implements Engine {
         last = batch.at(-1)?.key
         yield batch
       }
-      // Repair would take the rows that a scan lacks for deleted ones.
+      // Recheck the sentinel: if the engine lost its data during the scan, repair would treat the
+      // missing rows as deleted.
       await this.confirm(0)
-      // Rows that were written meanwhile are hardly as many as before.
+      // A follow-up scan with exactly as many rows indicates a page limit. Concurrent writes are
+      // unlikely to match that count.
       if (count > 0 && count === before) onCut?.()
       before = count
       rest = last && count >= LEAST_PAGE && onCut ? behind(span, last) : undefined
@@ -153,11 +168,12 @@ export class WatchedEngine implements Engine {
             new Error('`scan` keeps yielding empty arrays; it must return when no rows are left'),
           )
         yield* batchesOf(next.value)
-        // An engine that works in this thread would otherwise block it for the whole scan.
+        // Yield, because a synchronous engine would otherwise block the event loop for the whole
+        // scan.
         await turn()
       }
     } finally {
-      // An engine that does not answer would hold this up too.
+      // An unresponsive engine would also block on closing the iterator, so defer that.
       if (this.overdue === 0) await batches.return?.()
       else this.abandoned.push(batches)
     }
@@ -183,7 +199,7 @@ export class WatchedEngine implements Engine {
     return undefined
   }
 
-  /** Finds out whether a write would be taken now, and reports it to `heard`. */
+  /** Checks whether a write would succeed now, and reports the result to `heard`. */
   async probe(): Promise<void> {
     this.care.room.doubt()
     await this.inTurn(async () => {
@@ -201,7 +217,7 @@ export class WatchedEngine implements Engine {
     else void this.engine.close().catch(() => undefined)
   }
 
-  /** Makes one change at a time, and reports the result to `heard`. */
+  /** Runs mutations one at a time, and reports success to `heard`. */
   private async inTurn(work: () => Promise<void>): Promise<void> {
     this.check()
     const done = this.last.then(() => this.confirm()).then(work)
@@ -210,7 +226,11 @@ export class WatchedEngine implements Engine {
     if (!this.care.room.isShort) this.care.heard?.(undefined)
   }
 
-  /** @param holds the age from which a look is repeated @throws {StorageError} where the sentinel is gone */
+  /**
+   * Checks the sentinel, or reuses a recent check.
+   * @param holds the age in milliseconds at which a check is repeated
+   * @throws {StorageError} if the sentinel is missing or wrong
+   */
   private async confirm(holds = SENTINEL_HOLDS): Promise<void> {
     const { sentinel } = this
     if (sentinel === undefined) return
@@ -235,7 +255,10 @@ export class WatchedEngine implements Engine {
     if (this.closed) throw new StorageError('closed', 'The store is closed.', 'Reopen it.')
   }
 
-  /** The answer of the engine within the deadline. @throws {StorageError} for whatever the engine throws */
+  /**
+   * Calls the engine under the deadline.
+   * @throws {StorageError} on a timeout, or for any error from the engine
+   */
   private async answered<T>(work: () => Promise<T>): Promise<T> {
     if (this.overdue > 0) throw this.heard(this.silent())
     const answer = this.inTime(work)
@@ -261,7 +284,7 @@ export class WatchedEngine implements Engine {
         clearTimeout(timer)
         if (isLate && --this.overdue === 0) void this.endAbandoned()
       }
-      // An engine that works in this thread may throw at once, or answer without a promise.
+      // The async wrapper handles synchronous engines, which may throw or return without a promise.
       void (async () => work())().finally(end).then(resolve, reject)
     })
   }
@@ -308,7 +331,8 @@ export class WatchedEngine implements Engine {
   }
 }
 
-// A module need not be typed, so what it answers is checked. Text in place of bytes would look like a damaged row later.
+// Engine modules may be plain JavaScript, so their results are checked at run time. A string
+// returned instead of bytes would later look like a corrupt row.
 
 function batchesIn(scan: AsyncIterable<readonly Entry[]>): AsyncIterator<readonly Entry[]> {
   if (typeof scan === 'object' && Symbol.asyncIterator in scan) return scan[Symbol.asyncIterator]()
@@ -331,10 +355,12 @@ function checkBytes(call: string, value: unknown): void {
     throw new TypeError(`\`${call}\` returned ${described(value)} instead of bytes`)
 }
 
-/** By a property `trouble` adapters can say what is wrong without importing a class. */
+/**
+ * Adapters classify their errors with a `trouble` property, so they need not import an error class.
+ */
 const Troubled = v.object({ trouble: v.picklist(['full', 'damaged', 'locked']) })
 
-/** An engine that is not part of this package, as the store of an agent. */
+/** An agent's store on top of a third-party engine. */
 export class EngineStorage extends SummedStorage {
   private readonly watched: WatchedEngine
 
@@ -356,7 +382,7 @@ export class EngineStorage extends SummedStorage {
     return this.watched.probe()
   }
 
-  /** Counts all keys and values, so that an engine need not know its size. */
+  /** Adds up all keys and values, so that engines need not report their size. */
   async size(): Promise<number | undefined> {
     let bytes = 0
     try {
@@ -368,7 +394,7 @@ export class EngineStorage extends SummedStorage {
     }
   }
 
-  /** There are no values without checksums: released builds had no such engines. */
+  /** There is nothing to migrate: custom engines have always stored checksums. */
   addChecksums(): Promise<number> {
     return Promise.resolve(0)
   }

@@ -1,7 +1,7 @@
 /**
- * Opens a data directory: one agent at a time, nothing written before everything was read and found
- * whole. Each way in which that fails is a coded error that says which directory, why, and what to
- * do.
+ * Opens a data directory. Only one agent may hold it at a time, and nothing is written until
+ * everything has been read and verified. Each failure is a coded error that names the directory,
+ * the cause and the remedy.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -39,14 +39,17 @@ import { readWitness, WITNESS_FORMAT, type Witness } from './witness.js'
 
 export interface Opened {
   readonly database: Database
-  /** Whether there was no such directory before: a start that fails leaves none. */
+  /** Whether this call created the directory. If so, a failed start removes it again. */
   readonly isMade: boolean
-  /** null where the directory is new. */
+  /** null if the directory is new. */
   readonly restored: Restored | null
   readonly restoredRing: RestoredRing
-  /** What is known of its last start. */
+  /** The node manifest written by the previous start. */
   readonly witness: Witness | undefined
-  /** Its votes or its rows were found to be an earlier copy of themselves. */
+  /**
+   * Whether its acceptor state or its rows were found to be stale, as after a restore from a
+   * backup.
+   */
   readonly isEarlier: boolean
   /** Whether the state database has lost acknowledged writes. */
   readonly hasLost: boolean
@@ -54,7 +57,7 @@ export interface Opened {
   readonly hasZeroedTail: boolean
 }
 
-/** For an agent that keeps nothing: its memory is its disk, and ends with it. */
+/** Returns empty state for an ephemeral agent, whose writes succeed without being stored. */
 export function openNothing(): Opened {
   const written = (): Promise<void> => Promise.resolve()
   return {
@@ -69,17 +72,18 @@ export function openNothing(): Opened {
   }
 }
 
-/** For whoever opens a directory without the settings of its agent. */
+/** Used by callers that open a directory without the agent's settings. */
 const UNTOLD = { name: '', seeds: [], join: '', new: false }
 
-/** Something in the directory is not as an agent wrote it. */
+/** The directory's contents differ from what an agent wrote. */
 class Damage extends Error {}
 
 /**
- * @param warn is told what was mended on the way
- * @param given what the agent was told of itself, for the way back from a damaged directory
+ * Locks, verifies and loads a data directory, creating it if necessary.
+ * @param warn called for problems that were repaired or tolerated
+ * @param given the agent's settings, used for the recovery advice if the directory is corrupt
  * @throws {OperatorError} codes data.locked, data.unwritable, data.damaged, data.foreign,
- * data.newer
+ *   data.newer
  */
 export async function openDataDirectory(
   directory: string,
@@ -150,7 +154,10 @@ function isTrouble(error: unknown, trouble: StorageTrouble): boolean {
   return error instanceof StorageError && error.trouble === trouble
 }
 
-/** @returns whether the directory itself is new too */
+/**
+ * Creates the state directory.
+ * @returns whether the data directory had to be created too
+ */
 async function makeDirectory(directory: string, state: string): Promise<boolean> {
   try {
     const first = await mkdir(state, { recursive: true, mode: PRIVATE_DIRECTORY })
@@ -160,7 +167,10 @@ async function makeDirectory(directory: string, state: string): Promise<boolean>
   }
 }
 
-/** Finds damage that LevelDB would mend by dropping entries, and mends what a refused write has left. */
+/**
+ * Detects corruption that LevelDB would hide by dropping entries, and removes a partial record left
+ * by a failed write.
+ */
 async function checkFiles(
   directory: string,
   state: string,
@@ -177,14 +187,16 @@ async function checkFiles(
   )
 }
 
-/** Whose directory it is shows before the database is touched. */
+/** Checks the manifest's format and cluster before the database is touched. */
 function checkOwner(witness: Witness | undefined, directory: string, cluster: string): void {
   if (witness === undefined) return
   if (witness.format > WITNESS_FORMAT) throw newer(directory, `format version ${witness.format}`)
   if (witness.cluster !== cluster) throw foreign(directory, witness.cluster, cluster)
 }
 
-/** After a detected loss, takes the last generation from the witness, so that the node can start. */
+/**
+ * After a detected loss, takes the last generation from the manifest, so that the node can start.
+ */
 function recoverGeneration(
   restored: Restored | null,
   witness: Witness | undefined,
@@ -194,7 +206,10 @@ function recoverGeneration(
   return generation > restored.generation ? { ...restored, generation } : restored
 }
 
-/** A log that was cut back to nothing leaves a directory that looks new, or older than it was. */
+/**
+ * Detects a database that is behind the manifest. A log truncated to nothing makes the directory
+ * look new, or older than it was.
+ */
 function checkMemory(witness: Witness | undefined, restored: Restored | null): void {
   if (witness === undefined) return
   const highest = Math.max(restored?.generation ?? 0, restored?.outrun ?? 0)
@@ -205,7 +220,7 @@ function checkMemory(witness: Witness | undefined, restored: Restored | null): v
     )
 }
 
-/** A ring of a feature level that this program does not understand. */
+/** Rejects a ring whose feature level this version does not support. */
 function checkFeatures({ record }: RestoredRing, directory: string): void {
   const used = record?.record.features ?? 0
   if (used > FEATURES) throw newer(directory, `its ring is at feature level ${used}`)
@@ -231,7 +246,7 @@ function restoredFrom(
   }
 }
 
-/** The file that names the process goes with its hold on the directory. */
+/** Wraps the database so that closing it also removes the PID file. */
 function heldBy(database: Database, holder: string): Database {
   return {
     write: (entries) => database.write(entries),
@@ -280,7 +295,10 @@ function unwritable(directory: string, error: unknown): OperatorError {
   )
 }
 
-/** With another directory the agent would be another node, so that is no cure. */
+/**
+ * Describes how to make the directory usable. It never suggests another directory, which would make
+ * the agent a different node.
+ */
 export function cureFor(error: unknown, directory: string): string {
   const fault = diagnoseDiskFault(error, directory)
   if (fault !== undefined) return `${DISK_FAULTS[fault].remedy}, then start the agent again.`
@@ -292,7 +310,7 @@ export function cureFor(error: unknown, directory: string): string {
   return "Make sure that it is a directory that the agent's user can write to, then start the agent again."
 }
 
-/** The user of this process; its number where it has no name, as in some containers. */
+/** Returns the process's user name, or its UID if it has no name, as in some containers. */
 function userHere(): string {
   try {
     return userInfo().username

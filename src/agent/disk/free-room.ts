@@ -1,24 +1,27 @@
-/** How much room is left on the disk under a directory, and whether it is enough. */
+/** Measures the free space on a directory's disk, and enforces a reserve. */
 import { execFile } from 'node:child_process'
 import { statfs } from 'node:fs/promises'
 
-/** What the system says of a file system (statvfs(3)). */
+/** The relevant fields of statvfs(3). */
 export interface FileSystem {
-  /** Fragments that an agent may still take. */
+  /** Free fragments available to an unprivileged process. */
   readonly bavail: number
-  /** The block that is best to write: virtiofs and FUSE name one much larger than a fragment. */
+  /** The preferred I/O block size. On virtiofs and FUSE it is much larger than a fragment. */
   readonly bsize: number
-  /** Bytes of a fragment: from Node 24 on. */
+  /** The fragment size in bytes. Available from Node 24. */
   readonly frsize?: number
 }
 
 export interface Disks {
   readonly look: (directory: string) => Promise<FileSystem>
-  /** Bytes of a fragment where Node does not tell them. @throws where there is no such command */
+  /**
+   * Gets the fragment size from the `stat` command, for Node versions that do not report it.
+   * @throws if the command fails
+   */
   readonly fragment: (directory: string) => Promise<number>
 }
 
-/** Bytes of the smallest page of memory: a block of this size or less is a fragment. */
+/** The smallest memory page. A block size up to this is assumed to equal the fragment size. */
 const PAGE = 4096
 
 const system: Disks = {
@@ -32,7 +35,7 @@ const system: Disks = {
     }),
 }
 
-/** Bytes that an agent may still take on the disk of a directory. */
+/** Returns the bytes available to the agent on the disk that holds a directory. */
 export async function freeRoom(directory: string, disks = system): Promise<number> {
   const { bavail, bsize, frsize } = await disks.look(directory)
   if (frsize !== undefined || bsize <= PAGE) return bavail * (frsize ?? bsize)
@@ -40,38 +43,45 @@ export async function freeRoom(directory: string, disks = system): Promise<numbe
   return bavail * (fragment > 0 ? fragment : bsize)
 }
 
-/** Bytes written after which the free room is looked at again: to ask costs more than a small write. */
+/**
+ * Free space is checked again after this many bytes are written, because a check costs more than a
+ * small write.
+ */
 const LOOK = 4 * 1024 * 1024
 
-/** Free bytes down to which rows are deleted, whatever the reserve: with fewer LevelDB may fail to compact, or to open again. */
+/**
+ * Deletions may use the reserve as long as this much is free. With less, LevelDB may fail to
+ * compact or to reopen.
+ */
 const FOR_DELETING = 64 * 1024 * 1024
 
-/** Room that must stay free on a disk, looked at now and then. */
+/** Keeps a minimum of space free on a disk, checking periodically as data is written. */
 export class DiskReserve {
-  /** Whether the last look found too little. */
+  /** Whether the last check found less free space than the reserve. */
   isShort = false
   private readonly directory: string
   private readonly bytes: number
   private readonly free: (directory: string) => Promise<number>
-  /** Bytes written since the last look; LOOK where the next write must look. */
+  /** Setting this to `LOOK` forces a check on the next write. */
   private unlooked = LOOK
 
-  /** @param bytes 0: it is never looked at */
+  /** @param bytes the size of the reserve; 0 disables all checks */
   constructor(directory: string, bytes: number, free = freeRoom) {
     this.directory = directory
     this.bytes = bytes
     this.free = free
   }
 
-  /** Lets the next write look at the disk, however little was written. */
+  /** Makes the next write check the disk, however little has been written. */
   doubt(): void {
     this.unlooked = LOOK
   }
 
   /**
-   * @param bytes about how much is to be written
-   * @param isFreeing whether the write makes room, for which it may use the reserve
-   * @returns why there is no room for it
+   * Accounts for a write, and checks the free space if a check is due.
+   * @param bytes the approximate size of the write
+   * @param isFreeing whether the write frees space, in which case it may use the reserve
+   * @returns a description of the shortage, or undefined if the write may proceed
    */
   async lacks(bytes: number, isFreeing = false): Promise<string | undefined> {
     this.unlooked += bytes

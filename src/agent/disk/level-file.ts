@@ -1,8 +1,12 @@
 /**
- * A LevelDB database, with protection against two problems. A failed write may leave half a record in the log of LevelDB,
- * which then drops all later records at recovery, although they were acknowledged. So there is one write at a time, and
- * after a failure the database is opened again, which removes the half record. And LevelDB needs free space to compact its
- * files, so writes are refused before the disk is full. Reads still work then.
+ * A LevelDB database, protected against two problems.
+ *
+ * First, a failed write may leave a partial record in LevelDB's log, and recovery then drops all
+ * later records even though they were acknowledged. Writes are therefore serialized, and the
+ * database is reopened after a failure, which removes the partial record.
+ *
+ * Second, LevelDB needs free space to compact, so writes are rejected before the disk is full.
+ * Reads keep working.
  */
 import { mkdir, open } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
@@ -19,29 +23,34 @@ export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
 /** Limits for memory and disk. */
 export interface LevelOptions {
-  /** The bytes that must stay free on the disk, for LevelDB to compact its files. */
+  /** Bytes that must stay free on the disk, so that LevelDB can compact. */
   readonly reserve?: number
   /** Returns the free bytes on the disk of a directory. */
   readonly free?: (directory: string) => Promise<number>
   /** The size of a write buffer in bytes. LevelDB has two of them. */
   readonly writeBuffer?: number
   /**
-   * Told why a read or write was refused, or that the disk does not answer, and undefined once a write was taken or would
-   * be: see `probe`.
+   * Called with the error if a read or write fails or the disk hangs, and with undefined after a
+   * successful write or probe.
    */
   readonly heard?: (trouble: StorageError | undefined) => void
-  /** Milliseconds after which a disk that has not answered is told to `heard`, instead of PATIENCE. */
+  /**
+   * Milliseconds after which a pending write is reported as a hung disk. Defaults to `PATIENCE`.
+   */
   readonly patience?: number
-  /** Told the name of a log in which zeros have destroyed acknowledged writes. LevelDB deletes it once this resolves. */
+  /**
+   * Called with the name of a log in which acknowledged writes were overwritten by zeros. LevelDB
+   * deletes the log after this resolves.
+   */
   readonly onLoss?: (log: string) => Promise<void>
   /** Whether to open a log whose last record ends in zeros. LevelDB drops that record. */
   readonly allowsZeroedTail?: boolean
 }
 
-/** Bytes that stay free unless told otherwise: LevelDB compacts by writing new files before it deletes old ones. */
+/** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */
 const RESERVE = 64 * 1024 * 1024
 
-/** Options of LevelDB. */
+/** Options passed through to LevelDB. */
 export interface Tuning {
   readonly writeBufferSize: number
   readonly cacheSize: number
@@ -60,8 +69,9 @@ export function bytesOf(changes: readonly Change[]): number {
 }
 
 /**
- * Makes all of the changes or none. They are on the disk when it resolves. LevelDB is given them one by one: an array
- * of objects takes two to three times as long. Its copy of them stays in memory until the garbage collector finds it.
+ * Applies the changes atomically, and resolves when they are durable. Uses a chained batch, because
+ * passing an array of objects takes two to three times as long. The batch's native memory is
+ * released only by garbage collection.
  */
 export function writeBatch(level: LevelDatabase, changes: readonly Change[]): Promise<void> {
   const batch = level.batch()
@@ -71,7 +81,10 @@ export function writeBatch(level: LevelDatabase, changes: readonly Change[]): Pr
   return batch.write({ sync: true })
 }
 
-/** A write. @param doubtful whether the write before has failed, and so may have changed something all the same */
+/**
+ * Performs a write.
+ * @param doubtful whether the previous write failed, in which case it may still have been applied
+ */
 type Work = (level: LevelDatabase, doubtful: boolean) => Promise<void>
 
 export class LevelFile {
@@ -80,13 +93,13 @@ export class LevelFile {
   private readonly room: DiskReserve
   private readonly tuning: Tuning
   private current: Promise<LevelDatabase>
-  /** The last write. The next one waits for it. */
+  /** Tail of the write queue. The next write waits for it. */
   private last: Promise<void> = Promise.resolve()
-  /** Whether the last write has failed, so that the database must be opened again before the next one. */
+  /** Whether the database must be reopened before the next write, because a write failed. */
   private broken = false
-  /** Whether the last write has failed, also after the database was opened again. */
+  /** Stays set across a reopen, until a write succeeds. */
   private doubtful = false
-  /** Whether the database could not be opened again. The next read or write tries that once more. */
+  /** Whether reopening the database failed. The next read or write retries. */
   private lost = false
   private closed = false
 
@@ -103,7 +116,10 @@ export class LevelFile {
     this.current = Promise.resolve(level)
   }
 
-  /** @throws {StorageError} locked, damaged, full or failed, without having overwritten anything */
+  /**
+   * Opens or creates the database.
+   * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
+   */
   static async open(
     directory: string,
     options: LevelOptions = {},
@@ -127,7 +143,11 @@ export class LevelFile {
     }
   }
 
-  /** @param bytes about how much is written @param isFreeing see `DiskReserve.lacks` */
+  /**
+   * Runs a write after all earlier ones.
+   * @param bytes the approximate size of the write
+   * @param isFreeing whether the write frees space, in which case it may use the disk reserve
+   */
   write(bytes: number, work: Work, isFreeing = false): Promise<void> {
     return this.inTurn(async () => this.writeNow(await this.ready(bytes, isFreeing), work))
   }
@@ -149,7 +169,7 @@ export class LevelFile {
     await level?.close()
   }
 
-  /** Does one write after the other, and reports the outcome through `heard`. */
+  /** Runs writes one at a time, and reports each outcome through `heard`. */
   private async inTurn(work: () => Promise<void>): Promise<void> {
     this.check()
     const { heard, patience = PATIENCE } = this.options
@@ -169,7 +189,7 @@ export class LevelFile {
     }
   }
 
-  /** The database, which is opened again first where necessary. */
+  /** Checks the free space and returns the database, reopening it first if necessary. */
   private async ready(bytes: number, isFreeing = false): Promise<LevelDatabase> {
     const why = await this.room.lacks(bytes, isFreeing)
     if (why !== undefined) throw createFaultError(this.directory, 'no-space', why)
@@ -184,8 +204,9 @@ export class LevelFile {
     } catch (error) {
       this.broken = true
       this.doubtful = true
-      // LevelDB has a write in its log that it could not sync, and shows it only once it is opened again. Reads must not
-      // miss what appears with the next write. Without room it cannot be opened: then reads go on, and writes wait.
+      // The failed write may be in LevelDB's log, and would become visible only after a reopen.
+      // Reopen now, so that reads do not miss data that appears with the next write. Reopening
+      // needs free space; without it, reads continue and the reopen is left to a later write.
       this.room.doubt()
       const lacking = await this.room.lacks(0).catch(() => undefined)
       if (lacking === undefined) this.openAnew()
@@ -193,7 +214,7 @@ export class LevelFile {
     }
   }
 
-  /** Opens the database again. Scans that are under way end with an error. */
+  /** Reopens the database. Open scans fail. */
   private openAnew(): void {
     this.broken = false
     this.lost = false
@@ -242,7 +263,10 @@ async function openLevel(
   }
 }
 
-/** A package that was copied from another kind of system, or without its dependencies, is no fault of the disk. */
+/**
+ * Loads the native module. A failure (a package built for another platform, or missing
+ * dependencies) gets its own error, so that it is not blamed on the disk.
+ */
 async function loadLevel(): Promise<typeof ClassicLevel> {
   try {
     return (await import('classic-level')).ClassicLevel
@@ -257,7 +281,10 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
   }
 }
 
-/** Looks for damage that LevelDB would repair by dropping records. @throws {StorageError} damaged */
+/**
+ * Detects corruption that LevelDB would hide by dropping records.
+ * @throws {StorageError} damaged
+ */
 async function checkFiles(directory: string, allowsZeroedTail: boolean): Promise<void> {
   if (await lacksCurrent(directory)) throw damaged(directory, 'CURRENT is missing')
   const log = await damagedLog(directory, allowsZeroedTail)

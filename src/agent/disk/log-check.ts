@@ -1,31 +1,33 @@
 /**
- * Reads LevelDB's write-ahead logs before LevelDB does. It forgives a damaged record by dropping it
- * and what follows in the block, and deletes the evidence; an agent must not forget in silence. A
- * tail that a crash cut short is fine. The format is LevelDB's log_format.md: blocks of 32 KiB,
- * records of crc32c, length and type.
+ * Verifies LevelDB's write-ahead logs before LevelDB opens them. LevelDB silently drops a corrupt
+ * record and the rest of its block, and then deletes the log; an agent must not lose data
+ * unnoticed. A tail truncated by a crash is acceptable. The format is described in LevelDB's
+ * log_format.md: blocks of 32 KiB, and records with a CRC-32C, length and type.
  */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /**
- * A file that is no log and looks like a damaged one. It lies where values carry sums: builds that
- * know of none would take the sums for a part of the values, and so they do not open the store.
+ * A file that poses as a corrupt log, placed in stores whose values have checksums. It stops builds
+ * without checksum support from opening the store and treating the checksums as part of the values.
  */
 export const KEEP_OUT = 'written-by-a-later-murmur.log'
 
-/** Bytes of a block, and of the checksum, length and type before each record. */
+/** The sizes of a block, and of the header (checksum, length and type) before each record. */
 export const BLOCK = 32768
 export const HEADER = 7
 
-/** The types of LevelDB's format: a whole record, or a part of one that lies in several blocks. */
+/**
+ * LevelDB's record types: a complete record, or a fragment of a record that spans several blocks.
+ */
 export const FULL = 1
 export const FIRST = 2
 export const MIDDLE = 3
 export const LAST = 4
 
 /**
- * Whether a directory has files of a LevelDB and no `CURRENT`, which names the list of them: LevelDB would begin an
- * empty database there.
+ * Whether a directory has LevelDB files but no `CURRENT`, which points to their manifest. LevelDB
+ * would create an empty database there.
  */
 export async function lacksCurrent(directory: string): Promise<boolean> {
   const names = await readdir(directory)
@@ -96,7 +98,10 @@ function findIntactEnd(log: Buffer): number {
   return offset
 }
 
-/** Name of the first log in the directory that has lost records to zeros, or undefined. */
+/**
+ * Returns the name of the first log in the directory that has records overwritten by zeros, if
+ * there is one.
+ */
 export function zeroedLog(directory: string): Promise<string | undefined> {
   return firstLog(directory, hasHole)
 }
@@ -107,14 +112,14 @@ async function firstLog(
 ): Promise<string | undefined> {
   const names = await readdir(directory).catch(() => [])
   for (const name of names.filter((one) => one.endsWith('.log') && one !== KEEP_OUT).sort()) {
-    // One that is gone by now was compacted by the agent that holds the directory.
+    // The log may have just been compacted away by the agent that holds the directory.
     const log = await readFile(join(directory, name)).catch(() => undefined)
     if (log !== undefined && isMeant(log)) return name
   }
   return undefined
 }
 
-/** Whether every record is as it was written, the last one perhaps cut short. */
+/** Whether every record is intact. The last record may be truncated. */
 export function isWholeLog(log: Buffer): boolean {
   let offset = 0
   while (offset < log.length) {
@@ -127,7 +132,7 @@ export function isWholeLog(log: Buffer): boolean {
     const size = log.readUInt16LE(offset + 4)
     const type = log.readUInt8(offset + 6)
     if (type === 0 && size === 0) {
-      // Room set aside and never written: nothing follows in this block.
+      // Preallocated space that was never written: the rest of this block is empty.
       offset += left
       continue
     }
@@ -141,8 +146,9 @@ export function isWholeLog(log: Buffer): boolean {
 }
 
 /**
- * Whether zeros stand in place of a header, and a later record begins behind them. LevelDB takes such zeros for unused room,
- * and skips the rest of their block. Without a later record they may be a write that a loss of power has ended.
+ * Whether a zeroed header is followed by a valid record. LevelDB treats such zeros as unused space
+ * and skips the rest of their block. Without a later record, the zeros may just be a write
+ * interrupted by a power loss.
  */
 function hasHole(log: Buffer): boolean {
   for (let offset = firstZeros(log); offset < log.length; offset++) {
@@ -152,7 +158,10 @@ function hasHole(log: Buffer): boolean {
   return false
 }
 
-/** The offset of the first header that has neither a length nor a type; the length of the log where there is none. */
+/**
+ * Returns the offset of the first header whose length and type are zero, or the length of the log
+ * if there is none.
+ */
 function firstZeros(log: Buffer): number {
   for (let offset = 0; offset + HEADER <= log.length;) {
     const size = log.readUInt16LE(offset + 4)
@@ -170,8 +179,8 @@ export interface LogPiece {
 }
 
 /**
- * The piece that begins at an offset, if its checksum is right. It is looked for at every offset, because behind a
- * refused write blocks do not begin at multiples of their size any more.
+ * Returns the fragment at an offset, if its checksum is valid. Callers try every offset, because
+ * after a failed write blocks are no longer aligned to the block size.
  */
 export function pieceAt(log: Buffer, offset: number): LogPiece | undefined {
   if (offset + HEADER > log.length) return undefined
@@ -183,8 +192,9 @@ export function pieceAt(log: Buffer, offset: number): LogPiece | undefined {
 }
 
 /**
- * Whether the record at an offset, whose length reaches beyond the log, has its checksum with fewer bytes. Then that length
- * is damaged, and LevelDB would take the record and all behind it for a tail that a crash cut short.
+ * For a record whose length extends past the end of the log, checks whether its checksum matches a
+ * shorter length. If so, the length field is corrupt, and LevelDB would mistake this record and all
+ * later ones for a tail truncated by a crash.
  */
 export function endsEarlier(log: Buffer, offset: number): boolean {
   const stored = log.readUInt32LE(offset)
@@ -196,7 +206,7 @@ export function endsEarlier(log: Buffer, offset: number): boolean {
   return false
 }
 
-/** The polynomial of Castagnoli with its bits in reverse order. Node has only the CRC of zlib. */
+/** The Castagnoli polynomial, bit-reversed. Node provides only zlib's CRC-32. */
 const POLYNOMIAL = 0x82f63b78
 
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
@@ -205,14 +215,20 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return crc
 })
 
-/** @param before that of the bytes before these */
+/**
+ * Computes a CRC-32C.
+ * @param before the CRC of the preceding bytes
+ */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   let crc = ~before
   for (const byte of bytes) crc = (TABLE[(crc ^ byte) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0
 }
 
-/** The checksum of a record. LevelDB stores it rotated, since a CRC over a CRC is weak. */
+/**
+ * Computes a record's checksum as LevelDB stores it: masked, because a CRC over data that contains
+ * a CRC is weak.
+ */
 export function checksumOf(record: Uint8Array): number {
   return rotated(crc32c(record))
 }

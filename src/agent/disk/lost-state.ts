@@ -1,10 +1,10 @@
 /**
- * A state database that has lost acknowledged writes. It may lack promises that no peer has seen,
- * so the node stops voting. A marker file records the loss until the database does, because LevelDB
- * deletes the corrupt log when it opens.
+ * Handles a state database that has lost acknowledged writes. It may lack Paxos promises that no
+ * peer has seen, so the node stops voting. A marker file records the loss until the database does,
+ * because LevelDB deletes the corrupt log when it opens.
  *
- * A log that ends in zeros is no proof of a loss: a power loss during a write leaves one too, and
- * on all voters at once. Without proof the node reports the zeros and goes on voting.
+ * A log that ends in zeros is no proof of a loss: a power loss during a write leaves one too,
+ * possibly on all voters at once. Without proof, the node reports the zeros and continues to vote.
  */
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -43,7 +43,10 @@ export async function checkLogTail(directory: string, state: string): Promise<bo
   return true
 }
 
-/** Resolves once the note is on the disk. @param log the name of the damaged file */
+/**
+ * Durably records that state was lost.
+ * @param log the name of the corrupt file
+ */
 export async function noteLoss(directory: string, log: string): Promise<void> {
   await replaceFile(join(directory, NAME), `${log}\n`)
   await syncFolder(directory)
@@ -54,13 +57,13 @@ export function isLossNoted(directory: string): boolean {
 }
 
 /**
- * Stores that this node has stopped voting on the ring and on locks, and deletes the marker file.
- * That holds even if its record does not make it a lock voter, because a lost record may have.
- * The only member of a ring goes on voting: it has promised nothing to others, and nobody could
- * take its place.
+ * Persists that this node has stopped voting on the ring and on locks, and deletes the marker file.
+ * It stops voting on locks even if its ring record does not list it as a lock voter, because a lost
+ * record may have. The sole member of a ring continues to vote: it has made no promises to other
+ * nodes, and no node could replace it.
  *
- * @param witness knows the other members also where the state has lost them
- * @returns the ring as the disk has it now
+ * @param witness lists other members even if the state database has lost them
+ * @returns the ring state as now stored
  */
 export async function muteAfterLoss(
   directory: string,

@@ -1,6 +1,6 @@
 /**
- * What an agent keeps is for its own user: rows, keys of others, who is who. Directories and files
- * of earlier starts, which others could read, are closed to them too.
+ * Restricts the data directory to the agent's user, because it holds rows, keys and identities.
+ * Files from previous starts that other users could read are restricted too.
  */
 import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,20 +9,23 @@ import { errorCodes, errorText } from '../../base/thrown.js'
 export const PRIVATE_DIRECTORY = 0o700
 export const PRIVATE_FILE = 0o600
 
-/** What an agent makes in its data directory; anything else there is somebody's own. */
+/** The entries that an agent creates in its data directory. Anything else is left alone. */
 const OWN = [
   ...['state', 'rows', 'copies', 'witness.json', 'missed.json', 'services.json', 'agent.pid'],
   ...['left', 'rows-are-earlier', 'rows-were-lost', 'state-was-lost'],
 ]
-/** Has its own rules, and may be a link to a file that others need. */
+/** The keyring has its own permission rules, and may be a link to a file that other users need. */
 const KEYRING = 'keyring'
 
-/** The bits of a mode that mark a folder for several users, as on /tmp: sticky, and set-group-id. */
+/** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
 const FOR_SEVERAL = 0o3000
 const GROUP_WRITES = 0o020
 const ALL_WRITE = 0o002
 
-/** @param warn is told where the mode cannot be set: an agent starts all the same */
+/**
+ * Makes the agent's files private, and the directory too unless it is shared.
+ * @param warn called if a mode cannot be set; the agent still starts
+ */
 export async function closeToOthers(
   directory: string,
   warn: (text: string) => void,
@@ -37,7 +40,10 @@ export async function closeToOthers(
   }
 }
 
-/** Whether others may need a folder: it was set up for several users or for a group, or holds what no agent has made. */
+/**
+ * Whether other users may need the directory: it is set up for several users or a group, or
+ * contains entries that no agent created.
+ */
 async function isShared(directory: string): Promise<boolean> {
   const { mode } = await stat(directory)
   if ((mode & FOR_SEVERAL) !== 0 || (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES)
@@ -45,14 +51,20 @@ async function isShared(directory: string): Promise<boolean> {
   return (await readdir(directory)).some((name) => name !== KEYRING && !OWN.includes(name))
 }
 
-/** A file or a directory of files; nothing where there is none. */
+/**
+ * Makes a file private, or a directory and its direct children. Does nothing if the path does not
+ * exist.
+ */
 async function closeAll(path: string): Promise<void> {
   const isDirectory = await chmodWhereOpen(path)
   if (!isDirectory) return
   for (const name of await readdir(path)) await chmodWhereOpen(join(path, name))
 }
 
-/** @returns whether it is a directory */
+/**
+ * Sets owner-only permissions on a path, if it exists.
+ * @returns whether it is a directory
+ */
 export async function chmodWhereOpen(path: string): Promise<boolean> {
   try {
     const found = await stat(path)
@@ -60,7 +72,6 @@ export async function chmodWhereOpen(path: string): Promise<boolean> {
     if ((found.mode & 0o777) !== mode) await chmod(path, mode)
     return found.isDirectory()
   } catch (error) {
-    // It was never there, or is gone by now.
     if (errorCodes(error).includes('ENOENT')) return false
     throw error
   }

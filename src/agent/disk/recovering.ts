@@ -1,6 +1,6 @@
 /**
- * A recovery on disk, while the agent is stopped: its record is read, and another one put in its
- * place together with all that belonged to the old cluster's life.
+ * Disk access for cluster recovery while the agent is stopped. Reads the node's ring record and
+ * replaces it, clearing the state that belonged to the old ring.
  */
 import { ringKeys } from '../../cluster/durable-ring.js'
 import type { EncodedRecord } from '../../cluster/record/record-bytes.js'
@@ -14,12 +14,18 @@ import { readWitness } from './witness.js'
 export interface StoppedNode {
   readonly hostId: HostId
   readonly record: EncodedRecord
-  /** Resolves when the record is on the disk. @throws {OperatorError} when it cannot be written */
+  /**
+   * Resolves when the new record is durable.
+   * @throws {OperatorError} if it cannot be written
+   */
   replace(record: EncodedRecord): Promise<void>
   close(): Promise<void>
 }
 
-/** @throws {OperatorError} when the agent runs, or its directory holds no record of a ring */
+/**
+ * Opens the data directory of a stopped agent.
+ * @throws {OperatorError} if the agent is running, or the directory has no ring record
+ */
 export async function openStopped(directory: string): Promise<StoppedNode> {
   const witness = await readWitness(directory)
   if (witness === undefined) throw noNode(directory)
@@ -37,7 +43,8 @@ export async function openStopped(directory: string): Promise<StoppedNode> {
     close: () => store.close(),
     replace: async (next) => {
       store.persist(1, ringKeys.record, next.bytes)
-      // An old copy lacks promises of the former ring alone: in this one the node votes.
+      // Also clear the non-voting flag: a stale disk lacks only promises made in the old ring, so
+      // the node may vote in the new one.
       const { intents, copied, pledge, seen, muted } = ringKeys
       for (const key of [intents, copied, pledge, seen, muted]) store.persist(2, key, null)
       await store.flush()

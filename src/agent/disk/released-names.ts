@@ -1,7 +1,7 @@
 /**
- * Released builds took some names for numbers (`rack: 1.10` for 1.1), or with the quotes around
- * them. What the data directory or the ring holds under such a name goes on under it, since the
- * other nodes know no other; the operator is told how to write it.
+ * Keeps names that older versions parsed differently: as numbers (`rack: 1.10` became 1.1), or with
+ * their quotes included. If the data directory or the ring stores such a name, the node keeps it,
+ * because other nodes know no other. A warning shows the operator how to write it.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { MessageText } from '../../base/message.js'
@@ -10,7 +10,7 @@ import type { Configuration } from '../configuration/configuration.js'
 import { openDataDirectory, openNothing, type Opened } from './data-directory.js'
 import { OperatorError } from '../failure.js'
 
-/** What released builds made of names, by setting. */
+/** The names as older versions would have parsed them, by setting. */
 export type Misread = Readonly<Record<string, string>>
 
 type Warn = (text: MessageText) => void
@@ -20,7 +20,11 @@ interface Held {
   readonly opened: Opened
 }
 
-/** @throws {OperatorError} as opening the data directory does */
+/**
+ * Opens the data directory, and returns the configuration adjusted to any legacy names stored
+ * there.
+ * @throws {OperatorError} if the directory cannot be opened
+ */
 export async function openWithReleasedNames(
   given: Configuration,
   misread: Misread,
@@ -42,7 +46,10 @@ export async function openWithReleasedNames(
   }
 }
 
-/** Keeps name, datacenter and rack as the ring has them where only a misreading tells them from the given ones. */
+/**
+ * Uses the ring's name, datacenter and rack for this node if they differ from the configured values
+ * only by the legacy parsing.
+ */
 function underRecord(
   given: Configuration,
   misread: Misread,

@@ -1,6 +1,6 @@
 /**
- * Where rows lie beside an agent's state, and whether they are still there: one that has lost them,
- * or does not know of them, must not answer for their ranges.
+ * Locates the rows in a data directory and checks that they are still there. A node that has lost
+ * its rows, or was started without `--kv`, must not serve their ranges.
  */
 import { advise, type AdvisedStep } from '../../base/advice.js'
 import { msg, setting } from '../../base/message.js'
@@ -14,52 +14,67 @@ export function rowsIn(directory: string): string {
   return join(directory, 'rows')
 }
 
-/** The file with the id that an engine has too, and its name until the engine is known to have it. */
+/**
+ * The file that holds the ID shared with a custom engine, and its name until the engine is known to
+ * have stored that ID.
+ */
 export const ENGINE_MARK = 'engine.json'
 export const ENGINE_BEGUN = 'engine.begun.json'
 
-/** Whether an engine may have the id of this data directory, and would be refused with any other. */
+/**
+ * Whether a custom engine may hold this data directory's ID, so that any other directory would
+ * reject that engine.
+ */
 export function isMarked(directory: string): boolean {
   return [ENGINE_BEGUN, ENGINE_MARK].some((name) => existsSync(join(rowsIn(directory), name)))
 }
 
 const EARLIER = 'rows-are-earlier'
 
-/** What `noteEarlier` noted; undefined: nothing, or another disk. */
+/** Returns the value saved by `noteEarlier`, or undefined if this disk is not marked as stale. */
 export async function earlierIn(directory: string): Promise<number | undefined> {
   const text = await readFile(join(directory, EARLIER), 'utf8').catch(() => '')
   return /^\d+\n$/.test(text) ? Number(text) : undefined
 }
 
-/** Notes in the data directory that its rows are an earlier copy of themselves, so that a restart does not forget it. */
+/**
+ * Records in the data directory that its rows are stale (restored from an older state), so that a
+ * restart does not forget it.
+ */
 export function noteEarlier(directory: string, earlier: number): Promise<void> {
   return replaceFile(join(directory, EARLIER), `${earlier}\n`)
 }
 
 interface Expected {
-  /** This agent is to keep rows. */
+  /** Whether this agent runs the key-value store. */
   readonly kv: boolean
-  /** The agent that had this directory last kept some. */
+  /** Whether the last agent to use this directory stored rows. */
   readonly keptRows: boolean
-  /** How it gets a new disk; bounded: a few steps. */
+  /** The steps for giving this node a new disk; bounded: a few steps. */
   readonly anew: readonly AdvisedStep[]
 }
 
-/** @throws {OperatorError} data.forgotten, rows.missing */
+/**
+ * Checks that the presence of rows matches the configuration and the previous run.
+ * @throws {OperatorError} data.forgotten, rows.missing
+ */
 export function checkRows(directory: string, { kv, keptRows, anew }: Expected): void {
   const rows = rowsIn(directory)
   if (!kv && !isEmpty(rows)) throw forgotten(directory)
   if (kv && keptRows && isEmpty(rows)) throw missing(rows, anew)
 }
 
-/** Names that a store has in its folder, be it LevelDB or another engine. A new disk has others, such as `lost+found`. */
+/**
+ * Matches the files of a store, whether LevelDB or a custom engine. A new disk may contain other
+ * entries, such as `lost+found`.
+ */
 const OF_STORE = /^(CURRENT|engine.*\.json|.*\.(log|ldb|sst))$/
 
 function isEmpty(directory: string): boolean {
   try {
     return !readdirSync(directory).some((name) => OF_STORE.test(name))
   } catch {
-    // A folder that cannot be read may hold rows: opening the store says what is wrong with it.
+    // An unreadable directory may hold rows. Opening the store then reports the real problem.
     return !existsSync(directory)
   }
 }
@@ -72,13 +87,16 @@ function forgotten(directory: string): OperatorError {
   )
 }
 
-/** The other replicas have the rows of a disk that is of no more use. */
+/**
+ * Qualifies the steps for rebuilding a node from other replicas with the condition under which they
+ * are safe.
+ */
 export function ifLost([first, ...others]: readonly AdvisedStep[]): readonly AdvisedStep[] {
   const why = 'if its rows cannot be restored and all other nodes are up'
   return first === undefined ? [] : [{ ...first, why }, ...others]
 }
 
-/** A quorum would count its empty answers. */
+/** The node must not start, because quorums would count its empty responses. */
 function missing(rows: string, anew: readonly AdvisedStep[]): OperatorError {
   return new OperatorError(
     'rows.missing',

@@ -1,7 +1,7 @@
 /**
- * Where a node's state lies: a database whose every batch carries the sum over all entries, so that
- * the next start notices a value that changed on the disk or an entry that vanished from it. Each
- * batch also carries its number, so that lost batches are noticed: see `commit-counter.ts`.
+ * The database for a node's persistent state. Every batch includes a checksum over all entries, so
+ * that the next start detects a changed or missing entry. Batches are also numbered, so that lost
+ * batches are detected: see `commit-counter.ts`.
  */
 import { crc32 } from 'node:zlib'
 import { CommitCounter, readCommitCount } from './commit-counter.js'
@@ -11,7 +11,7 @@ import type { Database, StateEntry } from './store.js'
 import { compareBytes } from '../../base/byte-order.js'
 import { Reader, Writer } from '../../base/bytes.js'
 
-/** Small: the whole state is some kilobytes. */
+/** Small buffers suffice, because the whole state is a few kilobytes. */
 const TUNING: Tuning = {
   writeBufferSize: 128 * 1024,
   cacheSize: 64 * 1024,
@@ -21,7 +21,7 @@ const TUNING: Tuning = {
 
 export interface OpenedState {
   readonly database: StateDatabase
-  /** Every key and value found, the sum left out. */
+  /** All stored entries except the checksum. */
   readonly stored: ReadonlyMap<string, Uint8Array>
   /** Whether batches that were acknowledged are missing. The next write erases the evidence. */
   readonly isRolledBack: boolean
@@ -46,12 +46,15 @@ export class StateDatabase implements Database {
     this.checksum = checksum
   }
 
-  /** @throws {StorageError} locked, damaged, full or failed */
+  /**
+   * Opens the database, and reads and verifies its entries.
+   * @throws {StorageError} locked, damaged, full or failed
+   */
   static async open(
     directory: string,
     told: Pick<LevelOptions, 'onLoss'> = {},
   ): Promise<OpenedState> {
-    // The little that it needs is tried however little room there is.
+    // No disk reserve: state writes are small, and are attempted however little space is free.
     const file = await LevelFile.open(
       directory,
       { ...told, reserve: 0, allowsZeroedTail: true },
@@ -83,7 +86,7 @@ export class StateDatabase implements Database {
   write(entries: readonly StateEntry[]): Promise<void> {
     const { file } = this
     return file.write(0, async (level, doubtful) => {
-      // What was refused may be there all the same: the sum is over what is there.
+      // The failed write may have been applied, so recompute the checksum from what is stored.
       if (doubtful) this.checksum = Checksum.over((await readState(level, file.directory)).stored)
       for (const { key, bytes } of entries) this.checksum.set(key, bytes)
       const sum = { key: SUM_KEY, bytes: encodeSummary(this.checksum, ++this.batchNumber) }
@@ -111,9 +114,12 @@ interface StoredState {
   readonly batchNumber: number | undefined
 }
 
-/** @throws {StorageError} damaged */
+/**
+ * Reads all entries and verifies their checksum.
+ * @throws {StorageError} damaged
+ */
 async function readState(level: LevelDatabase, directory: string): Promise<StoredState> {
-  // Bounded by what this agent once wrote: one entry a member remembered, and a few.
+  // Bounded by what this agent wrote: one entry per remembered member, plus a few.
   const found = new Map<string, Uint8Array>()
   for await (const [key, bytes] of level.iterator()) found.set(Buffer.from(key).toString(), bytes)
   const sum = found.get(SUM_KEY)
@@ -128,7 +134,7 @@ const CHECKSUM_BYTES = 8
 /** Ends a summary, so that an intact batch never ends in a zero byte. */
 const SUMMARY_END = 0xff
 
-/** The value of SUM_KEY. Older versions read the checksum and ignore the rest. */
+/** Encodes the value of `SUM_KEY`. Older versions read the checksum and ignore the rest. */
 function encodeSummary(checksum: Checksum, batchNumber: number): Uint8Array {
   const out = new Writer(CHECKSUM_BYTES + 7)
   out.raw(checksum.bytes())
@@ -145,13 +151,15 @@ function decodeBatchNumber(summary: Uint8Array): number | undefined {
 
 const SUM_DIFFERS = 'its entries do not match the stored checksum'
 
-/** Where the sum is kept, beside the keys that it covers. */
+/** The key of the checksum, which is stored alongside the entries that it covers. */
 export const SUM_KEY = '~sum'
 
-/** One number over all keys and values. It guards against accidents, not against forgery. */
+/**
+ * An incrementally updated checksum over all keys and values. It detects accidents, not tampering.
+ */
 export class Checksum {
   private sum = 0
-  /** CRC of each entry; bounded like the entries: one a member remembered, and a few. */
+  /** Bounded like the entries: one per remembered member, plus a few. */
   private readonly parts = new Map<string, number>()
 
   static over(entries: ReadonlyMap<string, Uint8Array>): Checksum {
@@ -160,17 +168,17 @@ export class Checksum {
     return checksum
   }
 
-  /** Counts an entry in, instead of the former one of that key, or with null out. */
+  /** Adds or replaces an entry in the checksum, or removes it if `bytes` is null. */
   set(key: string, bytes: Uint8Array | null): void {
     const former = this.parts.get(key) ?? 0
-    // In one call: for some empty arrays Node's `crc32` ignores the value before.
+    // Uses a single call, because Node's `crc32` ignores the initial value for some empty arrays.
     const part = bytes === null ? undefined : crc32(Buffer.concat([Buffer.from(key), bytes]))
     this.sum = (this.sum - former + (part ?? 0)) >>> 0
     if (part === undefined) this.parts.delete(key)
     else this.parts.set(key, part)
   }
 
-  /** The number of entries and their sum, as stored under SUM_KEY. */
+  /** Encodes the number of entries and the sum of their CRCs. */
   bytes(): Uint8Array {
     const out = new Writer(8)
     out.u32(this.parts.size)

@@ -1,8 +1,8 @@
 /**
- * The way back for a state whose log was written on behind half a record, after a disk that was
- * full for a moment. What is whole is tried in a copy, and taken only if it adds up to the sum that
- * came with the last batch: then it is all that this node ever acknowledged, its promises included,
- * and it may vote. Anything less stays as it is.
+ * Repairs a state log in which writes continued after a partial record, as happens when the disk is
+ * briefly full. The intact records are opened in a trial copy, and adopted only if they match the
+ * checksum of the last batch. A match proves that everything this node acknowledged is present,
+ * including its Paxos promises, so it may vote. Otherwise the log is left unchanged.
  */
 import { copyFile, link, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -23,13 +23,16 @@ import {
   type LogPiece,
 } from './log-check.js'
 
-/** The file that LevelDB locks. A hard link to it is the same lock: so the copy holds that of the state. */
+/**
+ * LevelDB's lock file. The trial copy hard-links it, so opening the copy also locks the original.
+ */
 const LOCK = 'LOCK'
 
 /**
- * @param log its name in the state's directory
- * @returns whether the log is whole now; if not, nothing was changed
- * @throws {StorageError} locked: another process has it
+ * Tries to remove a torn record from a log.
+ * @param log the log's file name in the state directory
+ * @returns whether the log was repaired; if not, nothing was changed
+ * @throws {StorageError} locked, if another process has the database open
  */
 export async function repairLog(state: string, log: string): Promise<boolean> {
   const torn = await readFile(join(state, log))
@@ -41,7 +44,7 @@ export async function repairLog(state: string, log: string): Promise<boolean> {
     await copyOf(state, trial, log)
     await writeSynced(join(trial, log), whole)
     await writeSynced(join(trial, FRESH), whole)
-    // The lock is that of the state itself: nobody else has it as long as the copy is open.
+    // While the copy is open it holds the original's lock, so no other process can use the state.
     const { database } = await StateDatabase.open(trial)
     const isSame = torn.equals(await readFile(join(state, log)))
     if (isSame) await rename(join(trial, FRESH), join(state, log))
@@ -55,7 +58,10 @@ export async function repairLog(state: string, log: string): Promise<boolean> {
   }
 }
 
-/** The mended log, on its way from the copy to the state: LevelDB leaves files alone whose names it does not know. */
+/**
+ * The name of the repaired log in the trial copy, until it is moved into place. LevelDB ignores
+ * files with unknown names.
+ */
 const FRESH = 'whole'
 
 async function copyOf(state: string, trial: string, log: string): Promise<void> {
@@ -67,13 +73,14 @@ async function copyOf(state: string, trial: string, log: string): Promise<void> 
 }
 
 interface Piece extends LogPiece {
-  /** Whether this piece comes right behind the one before, or with only padding between. */
+  /** Whether this fragment directly follows the previous one, apart from block padding. */
   readonly follows: boolean
 }
 
 /**
- * The log without the half record that a refused write has left, for whose sake LevelDB would drop the whole ones behind it
- * too; undefined where its end is damaged in another way than by a refused write.
+ * Returns the log without the partial record of a failed write, which would make LevelDB drop the
+ * intact records after it too. Returns undefined if the end of the log is corrupt in a way that a
+ * failed write cannot explain.
  */
 export function withoutTorn(log: Buffer): Buffer | undefined {
   const pieces: Piece[] = []
@@ -91,14 +98,14 @@ export function withoutTorn(log: Buffer): Buffer | undefined {
   return isCutShort(log, end) ? framed(recordsOf(pieces)) : undefined
 }
 
-/** The end of a block that has no room for a header is filled with zeros. */
+/** The end of a block is padded with zeros if it is too short for a header. */
 function isPadding(log: Buffer, from: number, to: number): boolean {
   return to - from < HEADER && log.subarray(from, to).every((byte) => byte === 0)
 }
 
 /**
- * Whether the log behind its last whole piece is empty, zeros, or a piece that ends too early. A crash and a refused
- * write leave such an end, and a record in it was never acknowledged.
+ * Whether the rest of the log is empty, all zeros, or a truncated fragment. A crash or failed write
+ * leaves such a tail, and a record in it was never acknowledged.
  */
 function isCutShort(log: Buffer, from: number): boolean {
   const left = log.length - from
@@ -107,10 +114,12 @@ function isCutShort(log: Buffer, from: number): boolean {
   return HEADER + log.readUInt16LE(from + 4) > left && !endsEarlier(log, from)
 }
 
-/** Puts records together from their pieces, and leaves out those that lack one. */
+/** Reassembles records from their fragments, omitting incomplete records. */
 function recordsOf(pieces: readonly Piece[]): Buffer[] {
   const records: Buffer[] = []
-  /** The pieces of the present record; undefined between records, and where one of its pieces is missing. */
+  /**
+   * The fragments of the current record; undefined between records, or if a fragment is missing.
+   */
   let parts: Buffer[] | undefined
   for (const { type, payload, follows } of pieces) {
     if (type === FULL || type === FIRST) parts = []
@@ -123,7 +132,10 @@ function recordsOf(pieces: readonly Piece[]): Buffer[] {
   return records
 }
 
-/** Writes records as a log of LevelDB: in blocks, a record that reaches into the next block as several pieces. */
+/**
+ * Encodes records in LevelDB's log format, splitting those that cross a block boundary into
+ * fragments.
+ */
 function framed(records: readonly Buffer[]): Buffer {
   const out: Buffer[] = []
   let offset = 0

@@ -1,35 +1,40 @@
 /**
- * What a node must not forget, on disk. Writes of one turn of the event loop go out as one batch,
- * or as several where they are many bytes, synced in the thread pool, one batch at a time; each
- * ticket is answered in order and nothing of the protocol ever waits for them.
+ * Persists a node's state with group commit. The writes of one event-loop tick form one batch, or
+ * several if they are large. Batches are synced in the thread pool, one at a time. Results are
+ * reported by ticket, in order, so protocol code never blocks on the disk.
  */
 import { fitting } from '../../base/fitting.js'
 import type { Ticket } from '../../base/machine.js'
 
-/** Where the batches go; one that was refused may be followed by others. */
+/** The destination of the batches. It must accept further writes after a failed one. */
 export interface Database {
-  /** All or nothing, on the disk when it resolves. */
+  /** Writes atomically, and resolves when the entries are durable. */
   write(entries: readonly StateEntry[]): Promise<void>
   close(): Promise<void>
 }
 
 export interface StateEntry {
   readonly key: string
-  /** null deletes. */
+  /** null deletes the entry. */
   readonly bytes: Uint8Array | null
 }
 
 interface Waiting extends StateEntry {
   readonly ticket: Ticket
-  /** In bytes; 0 of a write that was refused, which is answered with the batch that it comes after. */
+  /**
+   * In bytes. 0 marks a write rejected because the queue was full; it stays queued so that its
+   * failure is reported in order.
+   */
   readonly size: number
 }
 
-/** Most bytes that wait for the disk. Where more come the disk hangs, and further writes are answered as failed. */
+/** A longer queue means that the disk is hung, so further writes are reported as failed. */
 const WAITING_BYTES = 16 * 1024 * 1024
-/** Milliseconds after which a disk that has not answered is reported. What was written may still get there. */
+/** A write pending for this long is reported as a hung disk. It may still complete. */
 export const PATIENCE = 10_000
-/** Most bytes of one batch, unless a single write has more: they are summed in one turn of the event loop. */
+/**
+ * Limits how much is checksummed in one event-loop tick. A single larger write forms its own batch.
+ */
 export const BATCH_BYTES = 1024 * 1024
 
 export class Store {
@@ -41,15 +46,21 @@ export class Store {
   private readonly answer: (ticket: Ticket, ok: boolean) => void
   private readonly onHanging: () => void
   private readonly patience: number
-  /** Not yet given to the database: at most WAITING_BYTES, beyond that tickets alone. */
+  /**
+   * Writes not yet passed to the database: at most `WAITING_BYTES`, plus the tickets of rejected
+   * writes.
+   */
   private readonly waiting: Waiting[] = []
   private waitingBytes = 0
   private writing = false
   private scheduled = false
-  /** Callers waiting until everything is on the disk; at most one a call of `flush`. */
+  /** Bounded by the pending calls to `flush`. */
   private flushed: (() => void)[] = []
 
-  /** @param onHanging is told once of each batch that takes longer than `patience`; its tickets are answered later */
+  /**
+   * @param onHanging called once for each batch that takes longer than `patience`; the batch's
+   *   results are still reported when it finishes
+   */
   constructor(
     database: Database,
     answer: (ticket: Ticket, ok: boolean) => void,
@@ -72,7 +83,7 @@ export class Store {
     this.schedule()
   }
 
-  /** Resolves when everything given so far was answered. */
+  /** Resolves when the results of all queued writes have been reported. */
   flush(): Promise<void> {
     if (!this.writing && this.waiting.length === 0) return Promise.resolve()
     return new Promise((resolve) => this.flushed.push(resolve))

@@ -1,10 +1,13 @@
-/** Small files that are read and replaced whole, so that they are never half written. */
+/** Helpers for small files that are replaced atomically, so that they are never half written. */
 import { open, readFile, rename } from 'node:fs/promises'
 import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
 import { PRIVATE_FILE } from './private-files.js'
 
-/** @param fresh where the content is written first: each of several writers needs a place of its own */
+/**
+ * Replaces a file atomically, through a synced temporary file.
+ * @param fresh the temporary path; concurrent writers must each use their own
+ */
 export async function replaceFile(
   path: string,
   content: string | Uint8Array,
@@ -14,7 +17,7 @@ export async function replaceFile(
   await rename(fresh, path)
 }
 
-/** The content is on the disk when this returns. */
+/** Writes a file and syncs it to disk. */
 export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {
   const file = await open(path, 'w', PRIVATE_FILE)
   try {
@@ -25,7 +28,10 @@ export async function writeSynced(path: string, content: string | Uint8Array): P
   }
 }
 
-/** What a file says in JSON; undefined where there is none, or it says something else. */
+/**
+ * Reads and validates a JSON file. Returns undefined if it is unreadable or does not match the
+ * schema.
+ */
 export async function readShape<Shape extends v.GenericSchema>(
   path: string,
   shape: Shape,
@@ -34,7 +40,9 @@ export async function readShape<Shape extends v.GenericSchema>(
   return read.success ? read.output : undefined
 }
 
-/** Has the names of the files in a folder on the disk: without that a crash may take a new file away. */
+/**
+ * Syncs a directory's entries to disk. Without this, a newly created file may disappear in a crash.
+ */
 export async function syncFolder(path: string): Promise<void> {
   // Windows cannot open a folder as a file.
   if (process.platform === 'win32') return

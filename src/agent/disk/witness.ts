@@ -1,7 +1,8 @@
 /**
- * A second, tiny memory beside the database: whose directory this is and the last generation it
- * spoke in. It is read before the database is touched, and written after the database has the same:
- * one that knows less than its witness has lost something.
+ * The node manifest (witness.json): a small file next to the state database that records the
+ * directory's owner and the node's last generation. It is read before the database is opened, and
+ * written only after the database has the same information. A database that is behind its manifest
+ * has therefore lost data.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,9 +16,12 @@ import { readShape, replaceFile } from './whole-file.js'
 const NAME = 'witness.json'
 const LEFT = 'left'
 
-/** Raised when an older program could not read the directory of a newer one. */
+/** Incremented when older versions can no longer read the data directory. */
 export const WITNESS_FORMAT = 2
-/** As long as the ring is below level 2, programs of level 1 may come back. */
+/**
+ * Written while the ring is below feature level 2, so that a downgrade to a level 1 agent stays
+ * possible.
+ */
 const FORMAT_BEFORE_LOCKS = 1
 
 const Shape = v.object({
@@ -25,36 +29,47 @@ const Shape = v.object({
   cluster: v.string(),
   hostId: v.string(),
   generation: v.number(),
-  /** Rows lie beside it. */
+  /** Whether the data directory holds rows. */
   keepsRows: v.optional(v.boolean(), false),
-  /** Where others reached it; older agents did not write it. */
+  /** The node's advertised address. Absent in manifests of older agents. */
   address: v.optional(v.string()),
-  /** What its settings said at the last start; older agents did not write it. */
+  /** The ring placement settings of the last start. Absent in manifests of older agents. */
   place: v.optional(RingPlaceShape),
-  /** Its API was open to other hosts, and asked for no token; older agents did not write it. */
+  /**
+   * Whether the API was reachable from other hosts without a token. Absent in manifests of older
+   * agents.
+   */
   openApi: v.optional(v.boolean()),
-  /** It spoke with the keys in its own keyring; older agents did not write it. */
+  /**
+   * Whether the node used the keyring in its data directory. Absent in manifests of older agents.
+   */
   ownKeys: v.optional(v.boolean()),
-  /** It has the record of a ring; older agents did not write it. */
+  /** Whether the node has a ring record. Absent in manifests of older agents. */
   hasRing: v.optional(v.boolean()),
-  /** Where a few other members of its ring were reached; older agents did not write it. */
+  /** The addresses of a few other ring members. Absent in manifests of older agents. */
   others: v.optional(v.pipe(v.array(v.string()), v.readonly())),
 })
 
 export type Witness = Readonly<v.InferOutput<typeof Shape>>
 
-/** undefined where there is none or it cannot be read: it is a help, not a need. */
+/** Returns undefined if the manifest is missing or unreadable. An agent can start without it. */
 export function readWitness(directory: string): Promise<Witness | undefined> {
   return readShape(join(directory, NAME), Shape)
 }
 
-/** Who says what an agent logs before it has opened its data directory. */
+/**
+ * Returns the name and host ID for messages that are logged before the data directory is opened.
+ */
 export async function speakerOf(given: Pick<Configuration, 'name' | 'dataDir'>): Promise<Speaker> {
   const witness = await readWitness(given.dataDir)
   return { name: nameOf(given), hostId: witness?.hostId ?? null }
 }
 
-/** @param features the level of its ring: an older program would take the record for damaged */
+/**
+ * Writes the manifest.
+ * @param features the ring's feature level. It selects the format, so that an older agent reports a
+ *   newer directory instead of a corrupt ring record.
+ */
 export async function writeWitness(
   directory: string,
   witness: Omit<Witness, 'format'>,
@@ -66,14 +81,14 @@ export async function writeWitness(
 }
 
 /**
- * Says in a file `left` that the node of this directory left the ring for good. Others have all that
- * it kept: whoever is to start a new node there may delete the directory.
+ * Writes the file `left`, which records that this node has left the ring permanently. Other nodes
+ * now hold all its data, so the directory may be deleted to start a new node.
  */
 export async function noteLeft(directory: string, why = ''): Promise<void> {
   await replaceFile(join(directory, LEFT), `${why}\n`)
 }
 
-/** Whether the node of this directory left the ring for good, so that an agent with it cannot join again. */
+/** Whether this directory's node has left the ring permanently, so that it cannot rejoin. */
 export function hasLeft(directory: string): boolean {
   return existsSync(join(directory, LEFT))
 }

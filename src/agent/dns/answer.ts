@@ -1,6 +1,7 @@
 /**
- * Answers questions of DNS about services and nodes: `web.murmur.internal`, `blue.web.` for those with a tag, `n3.node.`
- * for a node, and `_web._tcp.` as in RFC 2782. Only services that are up are named.
+ * Builds DNS responses for services and nodes: `web.murmur.internal` for a service, `blue.web.` for
+ * its instances with a tag, `n3.node.` for a node, and `_web._tcp.` as in RFC 2782. Only healthy
+ * instances are returned.
  */
 import { isIP, isIPv4 } from 'node:net'
 import {
@@ -17,33 +18,39 @@ import {
 import type { Random } from '../../base/random.js'
 import type { ServiceInstance } from '../../cluster/reports/service-facts.js'
 
-/** What names stand for. */
+/** The data that the DNS server serves. */
 export interface NamesHost {
-  /** The domain that is answered for, in lower case. */
+  /** The served domain, in lower case. */
   readonly zone: string
   /** The instances of a service. @param name in lower case */
   named(name: string): readonly ServiceInstance[]
-  /** The address of a node that is up; '' for one that is not, and undefined where there is none. @param name in lower case */
+  /**
+   * Returns a node's host if the node is up, '' if it is not, and undefined if it is unknown.
+   * @param name in lower case
+   */
   hostOf(name: string): string | undefined
 }
 
-/** Codes of RFC 1035. */
+/** Response codes of RFC 1035. */
 const [MALFORMED, NO_NAME, NOT_DONE, NOT_HERE] = [1, 3, 4, 5]
-/** Where a packet says what it wants: 0 is a question. */
+/** The opcode bits of the header flags. Opcode 0 is a standard query. */
 const OPCODE = 0x7800
-/** Answers are not to be kept: the next one may differ. */
+/** Disables caching, because instances can change at any time. */
 const TTL = 0
-/** How long it may be kept that a service has no instance, in seconds. */
+/** How long resolvers may cache a negative response. */
 const NONE_TTL = 1
-/** What a datagram may have without EDNS, and the most that passes everywhere: see dnsflagday.net/2020. */
+/**
+ * The UDP size limit without EDNS and, below, the largest size that is safe on all networks (see
+ * dnsflagday.net/2020).
+ */
 const PLAIN_SIZE = 512
 export const SAFE_SIZE = 1232
-/** Of an answer over TCP, whose length has two bytes. */
+/** The limit of the two-byte length prefix. */
 export const LONGEST = 65_535
-/** The domain of addresses, to which SRV points: 0a000005.addr. is 10.0.0.5. */
+/** SRV targets are synthesized under this subdomain: `0a000005.addr.` resolves to 10.0.0.5. */
 const ADDR = 'addr'
 
-/** @param size the longest answer: LONGEST over TCP */
+/** @param size the response size limit. `LONGEST` indicates TCP. */
 export function answerTo(
   asked: DecodedPacket,
   host: NamesHost,
@@ -59,7 +66,7 @@ export function answerTo(
           type: 'OPT',
           name: '.',
           udpPayloadSize: SAFE_SIZE,
-          // 16 in all: a version that is not known here, as in RFC 6891.
+          // The upper bits of response code 16, BADVERS (RFC 6891).
           extendedRcode: isNewer ? 1 : 0,
           ednsVersion: 0,
           flags: 0,
@@ -90,9 +97,10 @@ export function answerTo(
   const most = isTcp ? size : Math.min(size, asks)
   const whole = respond(0, { answers, additionals })
   if (whole.length <= most) return whole
-  // Addresses beside SRV records are a help: whoever lacks them asks again.
+  // Drop the additional records first. A client can look those addresses up itself.
   let said = respond(0, { answers })
-  // Some resolvers do not ask again over TCP, and use what they got.
+  // Keep as many answers as fit, because some resolvers use a truncated response without retrying
+  // over TCP.
   for (let count = answers.length; said.length > most;) {
     count = Math.min(count - 1, Math.floor((count * most) / said.length))
     said = respond(isTcp ? 0 : TRUNCATED_RESPONSE, { answers: answers.slice(0, count) })
@@ -105,12 +113,18 @@ interface FoundRecords {
   readonly additionals: Answer[]
 }
 
-/** A name without records of the wanted type. */
+/** The name exists, but has no records of the requested type. */
 const NONE: FoundRecords = { answers: [], additionals: [] }
-/** Names above others exist, though they have no records: whoever hears that one does not asks for none below it (RFC 8020). */
+/**
+ * These names have no records but must exist, because NXDOMAIN would deny every name below them
+ * (RFC 8020).
+ */
 const ABOVE: readonly string[] = ['node', ADDR, '_tcp']
 
-/** @returns undefined where there is no such name */
+/**
+ * @returns undefined if the name does not exist, or 'elsewhere' if this server is not authoritative
+ *   for it
+ */
 function lookUp(
   { name, type, class: kind }: Question,
   host: NamesHost,
@@ -120,7 +134,7 @@ function lookUp(
   const asked = name.toLowerCase().replace(/\.$/, '')
   const isOurs = asked === zone || asked.endsWith(`.${zone}`)
   if (!isOurs || (kind !== 'IN' && kind !== 'ANY')) return 'elsewhere'
-  // For all types some are answer enough, says RFC 8482.
+  // RFC 8482 allows answering ANY with a subset of the records.
   const isFor = (wanted: RecordType): boolean => ['ANY', wanted].includes(type)
   const addresses = (hosts: readonly string[]): FoundRecords => {
     const answers = hosts.flatMap((each) => {
@@ -128,7 +142,7 @@ function lookUp(
       return record !== undefined && isFor(record.type) ? [record] : []
     })
     const alias = hosts.find((each) => familyOf(each) === 0 && HOST_NAME.test(each))
-    // Beside a CNAME nothing else may stand, so an address goes before it.
+    // A CNAME cannot coexist with other records, so IP addresses take precedence.
     return alias === undefined || hosts.some((each) => familyOf(each) !== 0)
       ? { ...NONE, answers }
       : { ...NONE, answers: [{ type: 'CNAME', name, ttl: TTL, data: alias }] }
@@ -136,29 +150,30 @@ function lookUp(
   if (asked === zone) return isFor('SOA') ? { ...NONE, answers: [soa(zone)] } : NONE
   const labels = asked.slice(0, -zone.length - 1).split('.')
   const last = labels.pop() ?? ''
-  // Names of nodes and tags may have dots.
+  // Node names and tags may contain dots.
   const before = labels.join('.')
   if (before === '' && ABOVE.includes(last) && host.named(last).length === 0) return NONE
-  // What is neither a node nor an address may be a tag of a service that is called so.
+  // If no node or address matches, fall through: a service may be named `node` or `addr`.
   const place = last === 'node' ? host.hostOf(before) : last === ADDR ? ipOf(before) : undefined
   if (place !== undefined && before !== '') return addresses(place === '' ? [] : [place])
   const isRfc = last === '_tcp'
   if (isRfc && !before.startsWith('_')) return undefined
   const known = host.named(isRfc ? before.slice(1) : last)
   if (known.length === 0) return undefined
-  // A tag that no instance has now exists too, as `primary` does during a failover.
+  // A tag name exists even if no instance has the tag now, like `primary` during a failover.
   const all =
     isRfc || before === ''
       ? known
       : known.filter(({ tags }) => tags.some((tag) => tag.toLowerCase() === before))
-  // A name of which nothing is up exists all the same: resolvers and libraries keep NXDOMAIN in other ways.
+  // With no healthy instance, respond with no data instead of NXDOMAIN, which resolvers cache
+  // differently.
   const up = all.filter(({ state }) => state === 'up')
   random.shuffle(up)
   const hosts = [...new Set(up.map((each) => each.host))]
   if (type !== 'SRV') return isRfc ? NONE : addresses(hosts)
   const targetOf = (at: string): string =>
     familyOf(at) !== 0 ? `${labelOf(at)}.${ADDR}.${zone}` : at
-  // Two agents may tell of the same place, and no record may be there twice.
+  // Two agents may register the same endpoint, and DNS forbids duplicate records.
   const places = new Map(up.map((each) => [`${each.host} ${each.port}`, each]))
   return {
     answers: [...places.values()].flatMap(({ host: at, port }): Answer[] => {
@@ -169,13 +184,16 @@ function lookUp(
   }
 }
 
-/** What may stand in an answer as a name: other agents tell what they like. */
+/** Host names come from other agents unvalidated, so they are checked before use in a record. */
 const HOST_NAME = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/
 
-/** 4 or 6, and 0 for what is no IP address, or one of a single link, which means another place to each host. */
+/**
+ * Returns 4 or 6, or 0 for a host name. A link-local address with a zone also gives 0, because
+ * other hosts cannot use it.
+ */
 const familyOf = (host: string): number => (host.includes('%') ? 0 : isIP(host))
 
-/** @returns undefined for what is no IP address */
+/** @returns undefined if `ip` is not an IP address */
 function addressOf(ip: string, name: string): (Answer & { type: 'A' | 'AAAA' }) | undefined {
   const family = familyOf(ip)
   return family === 0 ? undefined : { type: family === 4 ? 'A' : 'AAAA', name, ttl: TTL, data: ip }
@@ -193,7 +211,7 @@ function soa(zone: string): Answer {
   return { type: 'SOA', name: zone, ttl: NONE_TTL, data: { ...data, minimum: NONE_TTL } }
 }
 
-/** An address as one part of a name. */
+/** Encodes an IP address as a single DNS label. */
 function labelOf(ip: string): string {
   return isIPv4(ip)
     ? ip

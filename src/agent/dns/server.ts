@@ -1,4 +1,4 @@
-/** The port at which an agent answers DNS, with UDP and TCP. */
+/** The agent's DNS server, over UDP and TCP. */
 import type { Socket as Datagrams } from 'node:dgram'
 import type { Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
@@ -10,16 +10,18 @@ import { bindSockets, bindUdp, listenOn } from '../net/sockets.js'
 import { entropy } from '../system/entropy.js'
 import { answerTo, LONGEST, SAFE_SIZE, type NamesHost } from './answer.js'
 
-/** A connection over which nothing comes is closed. */
 const IDLE: Millis = 10_000
 const CONNECTIONS = 128
-/** Longest packet with a question: a name has 255 bytes, and options few. */
+/** Ample for a name of at most 255 bytes and a few options. */
 const QUESTION_MOST = SAFE_SIZE
 const HEADER = 12
-/** Questions that wait for an agent that starts; further ones are asked again. */
+/**
+ * Limit on UDP queries queued while the agent starts. Further ones are dropped, and clients retry
+ * them.
+ */
 const WAITING = 1024
 
-/** For the order of addresses: clients take the first. */
+/** Shuffles the addresses in a response, because clients tend to use the first. */
 const random = entropy()
 
 export interface DnsServer {
@@ -31,8 +33,9 @@ export interface DnsServer {
 const SETTING = 'dns'
 
 /**
- * @param known resolves once the agent has heard of the others. Questions wait for that: nginx takes any failure for the answer
- * @throws {OperatorError} where it cannot listen there
+ * @param known resolves when the agent has learned its peers' services. Queries wait for it instead
+ *   of failing, because nginx treats any failure as final.
+ * @throws {OperatorError} if the address cannot be bound
  */
 export async function openDns(
   place: { readonly host: string; readonly port: number },
@@ -52,20 +55,20 @@ export async function openDns(
           waiting--
           socket.send(answerTo(asked, names, SAFE_SIZE, random), from, address)
         })
-        // The socket was closed meanwhile, or the question came from port 0.
+        // The socket was closed meanwhile, or the query came from port 0.
         .catch(() => undefined)
     })
-    // An answer that cannot be sent is asked for again.
+    // Send errors are ignored, because the client retries.
     return socket.on('error', () => undefined)
   }
   let datagrams = hear(udp)
   tcp.on('connection', (socket) => {
-    // A client may close its side behind its last question.
+    // A client may half-close the connection after its last query.
     socket.allowHalfOpen = true
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket))
     socket.setTimeout(IDLE, () => socket.destroy())
-    // Answers wait until the former ones are taken.
+    // `pipeline` applies backpressure if the client does not read its responses.
     void pipeline(socket, (pieces) => answersTo(pieces, known), socket).catch(() => undefined)
   })
   const address = joinAddress(host, port)
@@ -91,7 +94,10 @@ export async function openDns(
   }
 }
 
-/** Junk gets no answer, nor does a name that would not come back as it was sent. */
+/**
+ * Returns undefined for a malformed query, and for a name that could not be echoed byte for byte.
+ * Neither gets a response.
+ */
 function questionIn(bytes: Uint8Array): DecodedPacket | undefined {
   if (bytes.length > QUESTION_MOST) return undefined
   try {
@@ -105,7 +111,7 @@ function questionIn(bytes: Uint8Array): DecodedPacket | undefined {
   }
 }
 
-/** Questions and answers over TCP have their length before them. */
+/** Over TCP, each message has a two-byte length prefix. */
 async function* answersTo(
   pieces: AsyncIterable<Buffer>,
   known: Promise<NamesHost>,

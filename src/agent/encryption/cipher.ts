@@ -1,4 +1,4 @@
-/** ChaCha20-Poly1305 (RFC 8439): encrypts a message, and proves that it was not changed. */
+/** Authenticated encryption with ChaCha20-Poly1305 (RFC 8439). */
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 
 export const TAG_BYTES = 16
@@ -8,9 +8,9 @@ const OPTIONS = { authTagLength: TAG_BYTES }
 /**
  * Encrypts and authenticates.
  *
- * @param nonce 12 bytes, which must not be used twice with a key
- * @param head is authenticated only
- * @returns the head, the encrypted content and the tag
+ * @param nonce 12 bytes, which must never be reused with the same key
+ * @param head authenticated but not encrypted
+ * @returns the header, the ciphertext and the tag
  */
 export function seal(
   key: Uint8Array,
@@ -25,7 +25,10 @@ export function seal(
   return Buffer.concat([head, encrypted, cipher.getAuthTag()])
 }
 
-/** Decrypts what `seal` returned. @returns the content; undefined where the key is another or a byte was changed */
+/**
+ * Decrypts the output of `seal`.
+ * @returns the plaintext, or undefined if authentication fails
+ */
 export function open(
   key: Uint8Array,
   nonce: Uint8Array,

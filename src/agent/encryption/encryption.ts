@@ -1,6 +1,6 @@
 /**
- * The keys of an agent while it runs: its file is watched, its shield follows, and what it does with
- * them is told to all. Loaded only where a keyring was given.
+ * Manages a running agent's keys: watches the keyring file, updates the cipher, and gossips the
+ * encryption mode and key labels. Imported only if a keyring is configured.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { splitAddress } from '../../base/address.js'
@@ -43,24 +43,27 @@ import {
 } from './refusals.js'
 
 type Given = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
-  /** Whether the agent keeps the keyring itself, and may change it. */
+  /** Whether the agent manages the keyring itself, and so may rewrite it. */
   readonly isOwn?: boolean
 }
 
-/** What encryption needs of the agent around it. */
+/** What encryption needs from the running agent. */
 export interface Surroundings {
   readonly findings: {
     tell(finding: Finding): void
     over(code: FindingCode): void
   }
-  /** Tells all what this node does, and what it offers. */
+  /** Publishes a metadata entry of this node. */
   publish(key: string, value: Uint8Array | null): void
   view(): GossipView
-  /** The members of the ring; undefined where this node knows none. */
+  /** The ring's members, or undefined if this node knows no ring. */
   ring(): readonly HostId[] | undefined
-  /** Every event of the agent, until it ends. */
+  /** Subscribes to all events for the lifetime of the agent. */
   subscribe(then: (said: Announcement) => void): void
-  /** Whether a member or a seed is there: others may send what they like. */
+  /**
+   * Whether the address belongs to a member or seed. Bad traffic from other addresses produces no
+   * finding.
+   */
   isPeer(address: Address): boolean
   unknownKey(address: Address, key: number): void
 }
@@ -72,21 +75,32 @@ const MISFITS: Partial<Record<RefusedTraffic, KeyMismatch['problem']>> = {
   'tunnel.denied': 'lacks-key',
   plain: 'unencrypted',
 }
-/** Longest wait for the handshake with a seed. */
 const PATIENCE: Millis = 5000
-/** Between two tries of seeds that refuse the key of this node. */
+/** Delay before retrying seeds that reject this node's key. */
 const AGAIN: Millis = 2000
-/** Older refusals make no finding: they are reported once a minute, and the keys may have been mended since. */
+/**
+ * Older rejections produce no finding: reports come once a minute, and the keys may have been fixed
+ * since.
+ */
 const RECENT: Millis = 30_000
-/** Most addresses named in one finding. */
+/** Limit on the addresses in one finding. */
 const TOLD = 3
-/** The fact of an agent that has a keyring without any key in use: the label of its first key. */
+/**
+ * Published while a new keyring is pending because it shares no key with the current one. The value
+ * is the label of its first key.
+ */
 const NEXT_FACT = 'encryption.next'
 
-/** The shields of this process, one for each agent. They share a listener: Node warns of more than ten. */
+/**
+ * The ciphers of all agents in this process. They share one signal listener, because Node warns
+ * about more than ten.
+ */
 const shields = new Set<KeyedShield>()
 
-/** A process is stopped before its memory is copied, and gets SIGCONT when it goes on, also from a copy. */
+/**
+ * A process that is restored from a memory snapshot receives SIGCONT. New sessions then prevent
+ * nonce reuse.
+ */
 function renewAll(): void {
   for (const shield of shields) shield.renew()
 }
@@ -98,12 +112,17 @@ export class Encryption {
   private readonly refusals = new Refusals((refused) => this.tell(refused))
   private readonly watch: KeyringWatch
   private keyring: Keyring
-  /** What the file has, where that would cut this agent off from those that it hears. */
+  /**
+   * A keyring from the file that is not applied yet, because it would cut this agent off from its
+   * peers.
+   */
   private held: Keyring | undefined
   private around: Surroundings | undefined
-  /** What was refused while the agent started, which others may take long to repeat; at most those of one report. */
+  /**
+   * Rejections during startup, kept because peers may take long to retry. Bounded by one report.
+   */
   private early: readonly Refused[] = []
-  /** What is wrong with the keys of each peer, by its address, since the last report; at most those of one. */
+  /** Key mismatches by peer address, from the last report. Bounded by its size. */
   private readonly misfits = new Map<Address, KeyMismatch>()
   private exchange: KeyExchange | undefined
   private isAsking = false
@@ -146,16 +165,16 @@ export class Encryption {
     })
   }
 
-  /** Reads the file now, and not only when it is seen to have changed. */
+  /** Reads the keyring file now, without waiting for the file watcher. */
   look(): Promise<void> {
     return this.watch.look()
   }
 
   /**
-   * Resolves once no seed refuses the key of this node, or one of them knows it. A newcomer with an
-   * old keyring would else take the silence of a cluster for its absence, and found another one.
+   * Resolves when a seed accepts this node's key, or none rejects it. Otherwise a joining node with
+   * an outdated keyring would conclude that no cluster exists and bootstrap a second one.
    *
-   * @returns whether it was refused at first
+   * @returns whether the key was rejected at first
    */
   async waitForWelcome(seeds: readonly Address[]): Promise<boolean> {
     for (let wasRefused = false; ; wasRefused = true) {
@@ -165,15 +184,16 @@ export class Encryption {
     }
   }
 
-  /** Of each seed whether it knows the key of this node; undefined for one that does not answer. */
+  /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
   knownTo(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
     const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
     return Promise.all(places.map((to) => this.shield.isKnownTo(to, PATIENCE)))
   }
 
   /**
-   * Whether a silent seed refuses the key of this node. One that does is asked until it no longer
-   * does, so that the finding lasts as long; of others that are silent meanwhile the same is assumed.
+   * Returns whether an unresponsive seed rejects this node's key. If it does, keeps retrying until
+   * that ends, which keeps the finding active. Concurrent calls for other seeds assume the same
+   * cause.
    */
   async isRefusedBy(seed: Address): Promise<boolean> {
     if (this.isAsking) return true
@@ -208,7 +228,10 @@ export class Encryption {
     return { mode: this.modeOf(keyring), keys: keyring.keys.map(keyLabel) }
   }
 
-  /** Keyrings of a rotation share a key: one that does not is that of another cluster, or was made by mistake. */
+  /**
+   * Successive keyrings of a rotation share a key. One that shares none may belong to another
+   * cluster or be a mistake.
+   */
   private read(keyring: Keyring): void {
     const isShared = keyring.keys.some(({ bytes }) =>
       this.keyring.keys.some((key) => key.bytes.equals(bytes)),
@@ -218,8 +241,9 @@ export class Encryption {
   }
 
   /**
-   * Goes on with the former keys as long as somebody is heard by them who would not be heard by the new ones. Where a file
-   * was replaced on all hosts they change together: the first one that knows it of all begins, and the others hear it.
+   * Keeps the current keys while the new ones would cut off some peer. If the file was replaced on
+   * every host, all switch together: the first agent to see that every peer has the new key pending
+   * switches, and the others follow when they receive its traffic.
    */
   private hold(keyring: Keyring): void {
     const next = keyLabel(keyring.keys[0])
@@ -248,7 +272,7 @@ export class Encryption {
     this.exchange?.lookSoon()
     if (this.said === before) return
     this.say('info', `Reloaded the keyring: encryption ${this.said}.`)
-    // What was refused by the former keys says nothing of these.
+    // Mismatches with the previous keys no longer apply.
     this.misfits.clear()
     this.judge()
     this.publish()
@@ -270,7 +294,7 @@ export class Encryption {
     this.around?.publish(ENCRYPTION_FACT, Buffer.from(this.said))
   }
 
-  /** The next step of an exchange; one that fails is tried again at the next sign of others. */
+  /** Persists a step of the key exchange. A failed step is retried at the next membership event. */
   private async write(keys: Keyring['keys']): Promise<void> {
     try {
       await writeKeyring(this.given.keyring, { keys, mode: this.keyring.mode })
@@ -280,10 +304,14 @@ export class Encryption {
     }
   }
 
-  /** Peers whose keys do not fit are a finding, which ends at most 90 s after the last refusal. */
+  /**
+   * Logs rejected traffic and updates the key mismatch finding, which clears at most 90 s after the
+   * last rejection.
+   */
   private tell(refused: readonly Refused[]): void {
     for (const { from, why, times } of refused) {
-      // An agent at the former address of a dead member knocks there, and hears itself.
+      // Harmless: an agent that took over a dead member's address probes that address and receives
+      // its own messages.
       const level = why === 'reflected' ? 'debug' : 'warn'
       this.say(
         level,
@@ -301,7 +329,7 @@ export class Encryption {
     for (const { from, why, key, at } of refused) {
       const problem = MISFITS[why]
       if (problem === undefined || at < since || !around.isPeer(from)) continue
-      // Members that change their modes one after another are told of elsewhere.
+      // A rolling change of the encryption mode among members has its own finding.
       if (why === 'plain' && around.ring()?.length !== 1) continue
       if (key !== undefined) around.unknownKey(from, key)
       this.misfits.set(from, { address: from, problem, ...(key !== undefined && { keyId: key }) })
@@ -309,7 +337,7 @@ export class Encryption {
     this.judge()
   }
 
-  /** A member that is heard again has keys that fit: its host was mended. */
+  /** A member that is up again must have compatible keys. */
   private fits(hostId: HostId, around: Surroundings): void {
     if (this.misfits.size === 0) return
     const member = around.view().members.find((each) => each.hostId === hostId)
@@ -324,9 +352,8 @@ export class Encryption {
       return
     }
     findings?.over('key.unknown')
-    // Keys that still do not fit are reported within a second, and not within the minute.
+    // Reset the report timer, so that a remaining mismatch is reported within a second instead of a
+    // minute.
     this.refusals.renew()
   }
 }
-
-/** `datagrams_refused_unknown_key`, `connections_refused_foreign`. */

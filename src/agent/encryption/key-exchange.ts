@@ -1,9 +1,11 @@
 /**
- * A new key for a whole cluster, without a stop: an agent whose keyring has one that others lack offers it
- * to all, sealed with the key that they share. Each takes it, seals with it once all have it, and forgets
- * the older ones once all seal with it. "All" are the members of the ring, also those that are down, have
- * left, or were not met since this agent started. Only keyrings that agents keep in their own data
- * directories change so.
+ * Online key rotation. An agent with a key that its peers lack offers it through gossip, encrypted
+ * with the current key. Each agent adds the new key, encrypts with it once all have it, and deletes
+ * older keys once all encrypt with it.
+ *
+ * "All" includes every ring member, even one that is down, has left gossip, or has not been seen
+ * since this agent started. Only keyrings that agents manage in their data directories are rotated
+ * this way.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import type { Millis } from '../../base/machine.js'
@@ -12,38 +14,40 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 import { encryptionIn } from '../../cluster/reports/encryption-fact.js'
 import { derived, KEY_BYTES, keyLabel, keyOf, type Key, type Keyring } from '../keys/keyring.js'
 
-/** The fact with a key that some lack: ID of the one that seals it, its own ID, nonce, key and tag. */
+/**
+ * The metadata entry that offers a key. Layout: ID of the wrapping key, ID of the offered key,
+ * nonce, encrypted key, tag.
+ */
 export const OFFER_FACT = 'key.offer'
 
 const CIPHER = 'aes-256-gcm'
-/** Bytes of the nonce and of the tag of AES-GCM (RFC 5116, 5.2), and of a whole offer. */
+/** Nonce and tag sizes of AES-GCM (RFC 5116, 5.2). */
 const NONCE = 12
 const TAG = 16
 const OFFER = 2 + NONCE + KEY_BYTES + TAG
 
 type Keys = Keyring['keys']
 
-/** From a change to the next step: longer than it takes to read the changed keyring and to tell the others. */
+/** Delay from a change to the next step. Long enough to reload the keyring and notify peers. */
 const PAUSE: Millis = 500
 
-/** The agent whose keyring it is. */
 export interface Keeper {
   readonly keyring: () => Keyring
   readonly view: () => GossipView
-  /** The members of the ring; undefined where it knows no ring. */
+  /** The ring's members, or undefined if this agent knows no ring. */
   readonly ring: () => readonly HostId[] | undefined
   readonly publish: (key: string, value: Uint8Array | null) => void
   readonly write: (keys: Keys) => Promise<void>
 }
 
-/** Takes the steps of one agent, each after something has changed. */
+/** Runs this agent's rotation steps, each triggered by a change in keys or membership. */
 export class KeyExchange {
   private readonly keeper: Keeper
   private timer: NodeJS.Timeout | undefined
-  /** Resolves once the last step has ended: two at once would write the same file. */
+  /** Serializes steps, because two at once would write the same file. */
   private looked: Promise<void> = Promise.resolve()
   private closed = false
-  /** What is offered now. */
+  /** The key currently offered. */
   private offer: Key | null = null
 
   constructor(keeper: Keeper) {
@@ -52,10 +56,10 @@ export class KeyExchange {
 
   lookSoon(): void {
     this.timer ??= setTimeout(() => {
-      // Before the step, which takes time to write: what is told meanwhile asks for another one.
+      // Cleared before the step runs, so that a change during its write schedules another step.
       this.timer = undefined
       const look = (): Promise<void> => this.look()
-      // One step that failed must not keep the agent from all later ones.
+      // A failed step must not block later ones.
       this.looked = this.looked.then(look, look)
     }, PAUSE).unref()
   }
@@ -66,7 +70,7 @@ export class KeyExchange {
   }
 
   private async look(): Promise<void> {
-    // It may have waited for the step before, and the agent has stopped meanwhile.
+    // The agent may have stopped while this step waited for the previous one.
     if (this.closed) return
     const { keyring, view, ring, publish, write } = this.keeper
     const { keys: own } = keyring()
@@ -78,16 +82,17 @@ export class KeyExchange {
 }
 
 export interface KeyStep {
-  /** What the keyring is to hold; undefined where it stays. */
+  /** The new contents of the keyring, or undefined for no change. */
   readonly keys: Keys | undefined
-  /** What all are to be offered; null for nothing. */
+  /** The key to offer to peers, or null for none. */
   readonly offer: Key | null
 }
 
 /**
- * The next step of one agent.
+ * Computes an agent's next rotation step.
  *
- * @param ring its members; undefined for a newcomer, which cannot know who all are, and follows those who do
+ * @param ring the ring's members. Undefined for a joining node, which cannot know all members and
+ *   so advances as soon as any peer has.
  */
 export function stepOf(
   own: Keys,
@@ -95,14 +100,16 @@ export function stepOf(
   ring: readonly HostId[] | undefined,
 ): KeyStep {
   const there = members.filter(({ gone, hostId }) => gone === null && hostId !== self)
-  // No keyring holds two keys of one id, and the one that seals is needed: others may have no older one.
+  // Ignore an offer with the primary key's ID. IDs are unique in a keyring, and the primary may be
+  // the only key that peers share.
   const offered = there
     .flatMap((member) => offerIn(member, own) ?? [])
     .filter(({ id }) => id !== own[0].id)
   const newest = [...own, ...offered].reduce((a, b) => (isNewer(b, a) ? b : a))
   const [seals, ...others] = own
   if (!own.some((key) => key.bytes.equals(newest.bytes))) {
-    // Two agents may make keys under one id at once: all agents take the same one, by `isNewer`.
+    // Two agents may generate keys with the same ID concurrently. `isNewer` makes all agents choose
+    // the same one.
     return { keys: [seals, ...others.filter(({ id }) => id !== newest.id), newest], offer: null }
   }
   const label = keyLabel(newest)
@@ -121,10 +128,10 @@ export function stepOf(
   return { keys: older.length > 0 && may(sealsSo, keepsOnly) ? [newest] : undefined, offer }
 }
 
-/** Whether an agent has come so far, by the labels of its keys. */
+/** Tests from an agent's key labels whether it has reached a stage of the rotation. */
 type KeysTest = (keys: readonly string[]) => boolean
 
-/** What a member said last; nothing of one that this agent has not met since it started. */
+/** Empty for a member that this agent has not seen since it started. */
 function keysSaid(member: Pick<MemberView, 'facts'> | undefined): readonly string[] {
   return encryptionIn(member?.facts ?? []).keys
 }
@@ -133,7 +140,7 @@ function isNewer(a: Key, b: Key): boolean {
   return a.id === b.id ? Buffer.compare(a.bytes, b.bytes) > 0 : a.id > b.id
 }
 
-/** @param by the key that seals */
+/** @param by the key that encrypts the offer */
 export function offerBytes({ id, bytes }: Key, by: Key): Buffer {
   const nonce = randomBytes(NONCE)
   const cipher = createCipheriv(CIPHER, wrapping(by), nonce).setAAD(Buffer.of(by.id, id))
@@ -146,7 +153,7 @@ function offerIn({ facts }: Pick<MemberView, 'facts'>, own: Keys): Key | undefin
   return value === undefined ? undefined : readOffer(value, own)
 }
 
-/** undefined for what none of these keys opens. */
+/** Returns undefined if the offer is malformed or none of the keys decrypts it. */
 export function readOffer(value: Uint8Array, own: Keys): Key | undefined {
   const [by, id = 0] = value
   const key = own.find((each) => each.id === by)

@@ -1,8 +1,8 @@
 /**
- * The shield of a cluster with keys: datagrams are sealed, connections are tunnels, and what is
- * neither is let through as long as the mode says so. Keys and mode may change at any time:
- * connections of the former ones are given up by those who opened them, and broken once they are no
- * longer allowed.
+ * The transport cipher of a cluster with a keyring: datagrams are encrypted, TCP connections use
+ * TLS, and plaintext passes only if the mode allows it. Keys and mode can change at any time. The
+ * side that opened a connection replaces it if its key is outdated, and a connection that is no
+ * longer allowed is destroyed.
  */
 import type { Socket } from 'node:net'
 import type { Address, Millis } from '../../base/machine.js'
@@ -26,10 +26,10 @@ import { isHandshake, Tunnels, tunnelTo } from './tunnels.js'
 import { wallTime } from '../system/clock.js'
 import { seal } from './cipher.js'
 
-/** How a connection is protected; undefined: not at all. */
+/** How a connection is protected. A plaintext connection has no key. */
 interface Protection {
   readonly by: ClusterKey | undefined
-  /** This agent opened the connection, and can open another one. */
+  /** This agent opened the connection, and so can replace it. */
   readonly own: boolean
 }
 
@@ -42,10 +42,10 @@ export class KeyedShield implements Shield {
   private keys: Keys
   private readonly sealer: Sealer
   private readonly opener: Opener
-  /** A key that is not used yet, and what is done once somebody seals with it. */
+  /** A key that is not in use yet, and the callback to run when a peer first encrypts with it. */
   private awaited: { readonly key: ClusterKey; readonly then: () => void } | undefined
   private readonly tunnels = new Tunnels(() => this.keys)
-  /** Open connections; bounded by what the agent's parts hold. */
+  /** Bounded by the connection limits of the components that own these sockets. */
   private readonly connections = new Map<Socket, Protection>()
 
   constructor(cluster: string, keyring: Keyring, mode: Mode, refusals: Refusals) {
@@ -57,7 +57,10 @@ export class KeyedShield implements Shield {
     this.opener = new Opener(this.keys, (session) => this.sealer.isOwn(session))
   }
 
-  /** Changes keys and mode. Users of connections with the former ones are told to open new ones. */
+  /**
+   * Changes the keys and the mode. Outgoing connections with an outdated key emit `STALE`, so that
+   * their owners reconnect.
+   */
   use(keyring: Keyring, mode: Mode): void {
     const [sealing] = this.keys
     this.awaited = undefined
@@ -71,12 +74,14 @@ export class KeyedShield implements Shield {
     }
   }
 
-  /** Calls `then` at the first datagram that somebody seals with this key. */
+  /** Calls `then` when a datagram encrypted with this key arrives. */
   await(key: Key, then: () => void): void {
     this.awaited = { key: new ClusterKey(key, this.cluster), then }
   }
 
-  /** The memory of this process may have been turned back: no counter of it is used again. */
+  /**
+   * Starts a new session, so that no nonce is reused if the process was restored from a snapshot.
+   */
   renew(): void {
     this.sealer.renew()
   }
@@ -85,7 +90,10 @@ export class KeyedShield implements Shield {
     return this.seals ? this.sealer.seal(bytes) : bytes
   }
 
-  /** In a session of its own: receivers drop what is far behind the others of its session. */
+  /**
+   * Encrypts in a one-off session, for a datagram that is sent much later and would fall outside
+   * the receiver's replay window.
+   */
   sealAlone(bytes: Uint8Array): Uint8Array {
     return this.seals ? new Sealer(this.keys[0]).seal(bytes) : bytes
   }
@@ -117,8 +125,8 @@ export class KeyedShield implements Shield {
   }
 
   /**
-   * Whether an agent there knows the key of this one; undefined where nobody answers, or nothing is
-   * sealed.
+   * Tests with a handshake whether the agent at `to` has this agent's key. Undefined if it does not
+   * respond, or if this agent sends plaintext.
    */
   isKnownTo(to: HostAndPort, patience: Millis): Promise<boolean | undefined> {
     if (this.tunnelKey === undefined) return Promise.resolve(undefined)
@@ -141,7 +149,7 @@ export class KeyedShield implements Shield {
       this.tunnels.answer(socket, first, {
         begun: enter,
         proved: (inner, by) => {
-          // The key may have been removed since it was named.
+          // The key may have been removed during the handshake.
           if (this.allows(by)) this.keep(inner, { by, own: false })
           else inner.destroy()
         },
@@ -156,12 +164,11 @@ export class KeyedShield implements Shield {
     }
   }
 
-  /** Whether the mode seals what is sent. */
   private get seals(): boolean {
     return this.mode === 'prefer' || this.mode === 'require'
   }
 
-  /** The key with which connections are opened; undefined where they are plain. */
+  /** The key for outgoing connections, or undefined if they are plaintext. */
   private get tunnelKey(): ClusterKey | undefined {
     return this.seals ? this.keys[0] : undefined
   }
@@ -176,7 +183,10 @@ export class KeyedShield implements Shield {
   }
 }
 
-/** Whether an agent with keys listens there, whichever they are. */
+/**
+ * Tests whether an agent with any keyring listens at `to`, by offering a random key that it must
+ * reject.
+ */
 export async function isSealed(
   to: HostAndPort,
   cluster: string,
@@ -190,7 +200,10 @@ export async function isSealed(
   return known === false
 }
 
-/** @param former those that stay are the same objects, by which sessions and connections know them */
+/**
+ * @param former unchanged keys reuse these objects, because sessions and connections compare keys
+ *   by identity
+ */
 function keysOf({ keys }: Keyring, cluster: string, former: readonly ClusterKey[] = []): Keys {
   const [first, ...others] = keys.map(
     (key) => former.find((one) => one.is(key)) ?? new ClusterKey(key, cluster),
@@ -199,28 +212,34 @@ function keysOf({ keys }: Keyring, cluster: string, former: readonly ClusterKey[
   return [first, ...others]
 }
 
-/** An alert of the other side, which does not know the key; a plain agent only hangs up. */
+/**
+ * Detects a TLS alert from a peer that lacks the key. An agent without encryption just closes the
+ * connection.
+ */
 function isDenial(error: unknown): boolean {
   return errorCodes(error).some((code) => code === 'EPROTO' || code.startsWith('ERR_SSL_'))
 }
 
 /**
- * A machine that is resumed from a copy of its memory would seal other words with a counter that it
- * had used. It shows by a jump of the wall clock. To read the monotonic one too would tell no more:
- * the system adds to it what makes the wall's, so both jump with it.
+ * A VM that is resumed from a snapshot would reuse nonces. A jump of the wall clock reveals that,
+ * and starts a new session. The monotonic clock would add nothing, because the system derives both
+ * clocks from the same source.
  */
 const STALL: Millis = 5000
-/** Own sessions that are remembered: what comes back under one is a reflection. */
+/** How many of its own session IDs the sender remembers, to detect reflected datagrams. */
 const FORMER = 8
 
-/** Seals what this agent sends, in one session until something may have turned back its memory. */
+/**
+ * Encrypts outgoing datagrams. Starts a new session if the counter runs out or the process may have
+ * been restored from a snapshot.
+ */
 class Sealer {
   private key: ClusterKey
   private head = Buffer.alloc(HEAD_BYTES)
   private sealing: Buffer
   private counter = 0
   private lastAt = wallTime()
-  /** At most FORMER, the present one last. */
+  /** The current session is last. Bounded by `FORMER`. */
   private sessions: Buffer[] = []
 
   constructor(key: ClusterKey) {
@@ -238,7 +257,7 @@ class Sealer {
     return seal(this.sealing, head.subarray(NONCE_AT), head, bytes)
   }
 
-  /** A new session, perhaps with another key. */
+  /** Starts a new session, optionally with another key. */
   renew(key = this.key): void {
     this.key = key
     this.sealing = this.begin()

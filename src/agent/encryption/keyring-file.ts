@@ -1,6 +1,6 @@
 /**
- * The file of the keys: read where only its owner can read it, and looked at again whenever it may
- * have changed. A file that cannot be read changes nothing: the former keys go on.
+ * Reads, writes and watches the keyring file, which must be private to its owner. If a reload
+ * fails, the previous keys stay in use.
  */
 import { randomUUID } from 'node:crypto'
 import { open, rm } from 'node:fs/promises'
@@ -14,11 +14,14 @@ import { FileWatch } from '../system/file-watch.js'
 import { textOf } from '../../client/text-file.js'
 import { keyLine, readKeyring, type Keyring } from '../keys/keyring.js'
 
-/** Bytes of a keyring that are read: many times what its most keys take. */
+/** Far more than a keyring with the maximum number of keys needs. */
 const LARGEST = 65_536
-/** Bits of the mode by which anybody but the owner may use a file. */
+/** Permission bits that a keyring must not have. */
 const OTHERS = 0o077
-/** The same for a file of root, which its group may read: Kubernetes gives an agent that is not root such a one. */
+/**
+ * A file owned by root may be group-readable, because Kubernetes mounts secrets that way for
+ * non-root containers.
+ */
 const OTHERS_THAN_GROUP = 0o037
 
 /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
@@ -39,14 +42,20 @@ const HEAD =
   '# The first key encrypts; all keys decrypt. Anyone who ' +
   'can read this file can join the cluster.\n'
 
-/** Replaces the whole file. @throws {OperatorError} keyring.unwritable */
+/**
+ * Replaces the file atomically.
+ *
+ * @throws {OperatorError} keyring.unwritable
+ */
 export async function writeKeyring(path: string, { keys, mode }: Keyring): Promise<void> {
   const lines = [...(mode === undefined ? [] : [`encryption ${mode}`]), ...keys.map(keyLine)]
-  // Agents that keep nothing lock no directory, so several may write one keyring at once.
+  // A unique name, because ephemeral agents lock no directory and may write the same keyring
+  // concurrently.
   const fresh = `${path}.${randomUUID()}.new`
   try {
     await replaceFile(path, `${HEAD}${lines.join('\n')}\n`, fresh)
-    // Others forget the former key once this agent says that it has the new one. Not every folder can be synced.
+    // Must be durable: peers delete the old key once this agent advertises the new one. Not every
+    // directory supports fsync.
     await syncFolder(dirname(path)).catch(() => undefined)
   } catch (error) {
     await rm(fresh, { force: true }).catch(() => undefined)
@@ -74,7 +83,7 @@ async function contentOf(path: string): Promise<Buffer> {
       )
     const { mode, uid } = found
     const others = uid === 0 && process.getuid?.() !== 0 ? OTHERS_THAN_GROUP : OTHERS
-    // Windows knows no such bits: there the folder keeps others out.
+    // Windows has no such permission bits, so the directory must protect the file.
     if (process.platform !== 'win32' && (mode & others) !== 0)
       throw new OperatorError(
         'keyring.open',
@@ -108,7 +117,7 @@ function unreadable(path: string, error: unknown): OperatorError {
 }
 
 export interface KeyringListener {
-  /** The file was read, changed or not. */
+  /** Called after every successful read, even if nothing changed. */
   read(keyring: Keyring): void
   failed(error: OperatorError): void
 }

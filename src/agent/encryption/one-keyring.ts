@@ -1,17 +1,19 @@
-/** Two agents of which only one has a keyring do not hear each other, though all ports are open. */
+/**
+ * Diagnoses why two agents cannot communicate although their ports are open: only one of them has a
+ * keyring.
+ */
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import type { Keyed } from '../health/reach.js'
 import { whoLivesAt } from '../net/identity-check.js'
 import { unshielded } from '../net/shield.js'
 
-/** Longest wait for a handshake. */
 const PATIENCE: Millis = 5000
 
 /**
- * Which of both has keys; undefined where both or none have.
+ * Returns which side has a keyring, or undefined if both or neither have one.
  *
- * @param hasKeys whether this agent has any
+ * @param hasKeys whether this agent has a keyring
  */
 export async function whoHasKeys(
   seed: Address,
@@ -28,7 +30,8 @@ export async function whoHasKeys(
     })
     return who === undefined ? found : 'this agent'
   }
-  // An agent with keys refuses a key that nobody has; one without them hangs up.
+  // An agent with a keyring rejects a random key with a TLS alert. One without just closes the
+  // connection.
   const { isSealed } = await import('./keyed-shield.js')
   return (await isSealed(to, cluster, PATIENCE)) ? 'the seed' : undefined
 }

@@ -1,6 +1,6 @@
 /**
- * Opens the datagrams of others, each once. Whatever is wrong with one is a word and no exception,
- * found in the order of its cost; nothing is ever answered to it.
+ * Decrypts incoming datagrams and rejects replays. Faults are returned as codes instead of thrown,
+ * and the cheapest checks run first. An invalid datagram never gets a response.
  */
 import { monotonic } from '../system/clock.js'
 import { open, TAG_BYTES } from './cipher.js'
@@ -13,7 +13,7 @@ import {
   type ClusterKey,
 } from './session.js'
 
-/** Why a sealed datagram is dropped, for counters and docs. */
+/** The reasons to drop an encrypted datagram, for metrics and documentation. */
 export const FAULTS = {
   truncated: 'too short to be an encrypted message',
   unknownKey: 'encrypted with a key that is not in the keyring',
@@ -32,9 +32,9 @@ interface Session {
   readonly window: ReplayWindow
 }
 
-/** Most sessions that are remembered: more than a cluster of 1,000 begins in an hour. */
+/** More sessions than a 1,000-node cluster starts in an hour. */
 const SESSIONS = 4096
-/** New ones taken in a second: each costs some 40 µs, and recorded ones come at any pace. */
+/** Accepting a session costs about 40 µs, and an attacker can replay recorded ones at any rate. */
 export const NEWCOMERS = 500
 const SECOND = 1000
 
@@ -42,9 +42,9 @@ export class Opener {
   /** Bounded by the keyring. */
   private keys: readonly ClusterKey[]
   private readonly isOwn: (session: Uint8Array) => boolean
-  /** By key id and session, in the order of their last datagrams; at most SESSIONS. */
+  /** An LRU cache keyed by key ID and session ID. Bounded by `SESSIONS`. */
   private readonly sessions = new Map<string, Session>()
-  /** When the second began in which `newcomers` are counted. */
+  /** The start of the current one-second rate limit window. */
   private countedFrom = monotonic()
   private newcomers = 0
 
@@ -54,8 +54,8 @@ export class Opener {
   }
 
   /**
-   * Opens by another keyring from now on. Sessions of keys that are still in it go on, with the datagrams
-   * that came already: a change of keys lets nobody replay any.
+   * Switches to another keyring. Sessions of retained keys keep their replay windows, so a key
+   * change enables no replay.
    */
   use(keys: readonly ClusterKey[]): void {
     this.keys = keys
@@ -93,7 +93,7 @@ export class Opener {
     return session
   }
 
-  /** Counts a new session. @returns whether there is room for it in this second */
+  /** @returns false if the rate limit for new sessions is exceeded */
   private countNewcomer(): boolean {
     const now = monotonic()
     if (now - this.countedFrom >= SECOND) {
@@ -105,23 +105,23 @@ export class Opener {
 }
 
 /**
- * How far a datagram may be overtaken before it is dropped, in datagrams of its sender. These go to all nodes
- * under one counter.
+ * How far out of order a datagram may arrive. It is measured in the sender's counter, which is
+ * shared by all destinations.
  */
 export const WINDOW = 1024
-/** Counters have as many bits as the words of the window, so shifts tell word and bit. */
+/** The window is stored in 32-bit blocks, so shifts of a counter select its block and bit. */
 const BLOCK = 32
 const SHIFT = 5
-/** One more than the window needs: its two ends mostly lie within a block. */
+/** One extra block, because the window's ends are rarely aligned to blocks. */
 const BLOCKS = WINDOW / BLOCK + 1
 
 /**
- * Which datagrams of a session came already. Of those older than the window nobody knows, so none
- * of them is taken. The bits move on by whole blocks, as in RFC 6479.
+ * A sliding bitmap of the counters received in a session, which advances by whole blocks as in RFC
+ * 6479. Counters older than the window are rejected.
  */
 class ReplayWindow {
   private highest = 0
-  /** One bit for each counter, its blocks in a ring. */
+  /** A ring buffer of blocks, with one bit per counter. */
   private readonly seen = new Uint32Array(BLOCKS)
 
   judge(counter: number): 'new' | 'replayed' | 'outdated' {
@@ -131,7 +131,7 @@ class ReplayWindow {
     return (block & (1 << counter)) === 0 ? 'new' : 'replayed'
   }
 
-  /** Notes a datagram whose tag was checked: a forged one must not move the window. */
+  /** Call only after authenticating the datagram, so that a forgery cannot advance the window. */
   take(counter: number): void {
     const { seen, highest } = this
     const block = counter >>> SHIFT

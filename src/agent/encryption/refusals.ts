@@ -1,6 +1,6 @@
 /**
- * Counts refused datagrams and connections by their reason. Their senders get no answer. The agent reports them
- * once a minute, by address, so that a flood fills no log.
+ * Counts rejected datagrams and connections by reason. Senders get no response. Rejections are
+ * reported once a minute, grouped by address, so that a flood cannot fill the log.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { monotonic } from '../system/clock.js'
@@ -10,7 +10,7 @@ import type { TunnelFault } from './tunnels.js'
 
 export type RefusedTraffic = DatagramFault | 'plain' | `tunnel.${TunnelFault | 'plain' | 'denied'}`
 
-/** Each reason as the log states it. */
+/** The log text for each reason. */
 export const REFUSALS: Readonly<Record<RefusedTraffic, string>> = {
   plain: 'not encrypted, but encryption is required',
   ...FAULTS,
@@ -44,30 +44,30 @@ export const REASONS: readonly RefusedTraffic[] = Object.keys(REFUSALS).filter(
 export interface Refused {
   readonly from: Address
   readonly why: RefusedTraffic
-  /** The id of the key that was named; undefined where none was. */
+  /** The key ID that the sender used, if any. */
   readonly key: number | undefined
   readonly times: number
-  /** When it was refused last, on the monotonic clock. */
+  /** The time of the last rejection, on the monotonic clock. */
   readonly at: Millis
 }
 
-/** From the first refusal to its report, which then has all that came at the same time. */
+/** A short delay, so that the first report covers a whole burst. */
 const FIRST: Millis = 1000
-/** Between two further reports. */
 const MINUTE: Millis = 60_000
-/** Most addresses of one report. */
 const ADDRESSES = 32
 
 export class Refusals {
-  /** Totals since the start; bounded by the reasons there are. */
+  /** Totals since startup. Bounded by the number of reasons. */
   private readonly counts = new Map<RefusedTraffic, number>()
-  /** Refusals since the last report; at most ADDRESSES. */
+  /** Rejections since the last report. Bounded by `ADDRESSES`. */
   private readonly recent = new Map<Address, Refused>()
   private readonly tell: (refused: readonly Refused[]) => void
   private timer: NodeJS.Timeout | undefined
   private closed = false
 
-  /** @param tell makes a report; it is given an empty one after the first minute without refusals */
+  /**
+   * @param tell receives each report, and an empty one after the first minute without rejections
+   */
   constructor(tell: (refused: readonly Refused[]) => void) {
     this.tell = tell
   }
@@ -84,7 +84,10 @@ export class Refusals {
     if (this.timer === undefined && !this.closed) this.plan(FIRST)
   }
 
-  /** Forgets what was not reported yet, for its cause may have ended: the next refusal begins a new report. */
+  /**
+   * Discards unreported rejections, whose cause may have been fixed. The next rejection starts a
+   * new report.
+   */
   renew(): void {
     clearTimeout(this.timer)
     this.timer = undefined

@@ -1,32 +1,34 @@
 /**
- * The form of a sealed datagram, and the keys of a session:
+ * The format of an encrypted datagram, and the derivation of session keys:
  *
  *     0xE1 | key id 1 | session 12 | 0 0 | counter 4 | ciphertext | tag 16
  *
- * Every start of an agent is a session with a key of its own, so a counter that begins anew repeats
- * no nonce: no cipher of this kind survives that (RFC 8439, 4). The name of the cluster is part of
- * each derivation: another cluster with the same keyring opens nothing.
+ * Each start of an agent is a new session with its own key, so restarting the counter never repeats
+ * a nonce, which would break the cipher (RFC 8439, 4). The cluster name is part of every
+ * derivation, so another cluster with the same keyring can decrypt nothing.
  */
 import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { derived, type Key } from '../keys/keyring.js'
 
-/** Datagrams that are not sealed begin with their version, 0 or 1. */
+/** Plaintext datagrams begin with their version instead, which is 0 or 1. */
 export const SEALED = 0xe1
 export const SESSION_AT = 2
-/** Where a session ends in the head: two zeros fill up the nonce. */
+/** The end of the session ID in the header. Two zero bytes follow, to pad the nonce. */
 export const SESSION_END = 14
-/** The nonce is the end of the head: session bytes, two zeros and the counter. */
+/**
+ * The nonce is the last 12 bytes of the header: part of the session ID, two zeros and the counter.
+ */
 export const NONCE_AT = 8
 export const COUNTER_AT = 16
 export const HEAD_BYTES = 20
-/** The last counter of a session; the next datagram begins another one. */
+/** After this counter value, the sender starts a new session. */
 export const COUNTER_MAX = 2 ** 32 - 1
 
 const RANDOM_BYTES = 8
 const PROOF_BYTES = 4
 
-/** A key of the keyring in the hands of one cluster. */
+/** A keyring key together with the subkeys derived from it for one cluster. */
 export class ClusterKey {
   readonly id: number
   readonly mark: string
@@ -45,26 +47,25 @@ export class ClusterKey {
     this.prover = createSecretKey(derived(bytes, `murmur session 1 ${cluster}`))
   }
 
-  /** Whether this is the same key. */
   is({ id, bytes }: Key): boolean {
     return id === this.id && timingSafeEqual(bytes, this.root)
   }
 
   /**
-   * Random bytes, and a few that prove that whoever made them knows the key: junk is told from a
-   * peer that has just started by one cheap hash, as WireGuard does with its first message.
+   * A session ID is random bytes plus a short MAC. One cheap hash then distinguishes garbage from a
+   * newly started peer, as in WireGuard's first message.
    */
   newSession(): Buffer {
     const random = randomBytes(RANDOM_BYTES)
     return Buffer.concat([random, this.proof(random)])
   }
 
-  /** Whether a session was made by a node that knows this key. */
+  /** Whether the session ID was created by a node that has this key. */
   made(session: Buffer): boolean {
     return this.proof(session.subarray(0, RANDOM_BYTES)).equals(session.subarray(RANDOM_BYTES))
   }
 
-  /** The key that seals the datagrams of a session. */
+  /** Derives the key that encrypts a session's datagrams. */
   of(session: Buffer): Buffer {
     return derived(this.root, this.purpose, session)
   }

@@ -1,10 +1,10 @@
 /**
- * TCP inside TLS 1.3, with a key of the keyring as pre-shared key (RFC 8446, 2.2) and no
- * certificates. The first byte tells it from plain frames, so both share a port.
+ * TLS 1.3 for TCP connections, with a keyring key as the pre-shared key (RFC 8446, 2.2) and no
+ * certificates. The first byte distinguishes TLS from plaintext frames, so both share a port.
  *
- * Pinned are the one version and one suite: with PSK, OpenSSL has others that keep no secrecy once
- * the key is stolen. X25519 alone: the key itself protects what is recorded today from computers
- * that will break the curve.
+ * The version and cipher suite are pinned, because OpenSSL has other PSK suites without forward
+ * secrecy. X25519 alone suffices: the pre-shared key protects recorded traffic even if the curve is
+ * broken later.
  */
 import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -13,13 +13,13 @@ import type { TLSSocketOptions, TlsOptions } from 'node:tls'
 import type { HostAndPort } from '../net/endpoints.js'
 import type { ClusterKey } from './session.js'
 
-/** The first byte of a TLS connection; a frame of gossip begins with a zero, the data Rpc with M. */
+/** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */
 const HANDSHAKE = 0x16
 
 /**
- * Whoever resumed by a ticket would get in after its key was removed. With TLS 1.3 SSL_OP_NO_TICKET
- * does not end them, but makes each the mere name of a session that this side would have to keep: it
- * keeps none. No authorities: whoever shows a certificate instead of knowing the key is nobody.
+ * Session resumption would let a peer in after its key was removed. In TLS 1.3, SSL_OP_NO_TICKET
+ * turns tickets into references to server-side sessions, and this side stores none. The CA list is
+ * empty, so no certificate can substitute for the key.
  */
 const secureContext = createSecureContext({
   ciphers: 'TLS_AES_128_GCM_SHA256:PSK',
@@ -36,13 +36,13 @@ export function isHandshake(first: Uint8Array): boolean {
   return first[0] === HANDSHAKE
 }
 
-/** Begins to connect; what is written waits until both have proved that they know the key. */
+/** Starts connecting. Writes are buffered until both sides have proved that they have the key. */
 export function tunnelTo(to: HostAndPort, { id, tunnel }: ClusterKey): TLSSocket {
   const socket = connect({
     ...to,
     secureContext,
     pskCallback: () => ({ psk: tunnel, identity: String(id) }),
-    // Only asked where a certificate came, which is no proof here.
+    // Called only if the peer presented a certificate, which is never accepted.
     checkServerIdentity: () =>
       new Error('the peer presented a certificate instead of a pre-shared key'),
   })
@@ -50,21 +50,24 @@ export function tunnelTo(to: HostAndPort, { id, tunnel }: ClusterKey): TLSSocket
 }
 
 /**
- * Why a peer was kept out. unknownKey: it named no key of this keyring. foreign: it named one and did not
- * prove it, so it has another key of that id, or belongs to a cluster of another name.
+ * Why a handshake failed. `unknownKey`: the peer's key ID is not in this keyring. `foreign`: the ID
+ * is known, but the peer has a different key or cluster name.
  */
 export type TunnelFault = 'unknownKey' | 'foreign'
 
 export interface TunnelArrival {
-  /** It has not proved anything yet: nothing is heard from it before it has. */
+  /** The peer is not authenticated yet. The socket yields no data until it is. */
   begun(inner: TLSSocket): void
-  /** It knows this key. */
+  /** The peer has proved that it has the key. */
   proved(inner: TLSSocket, key: ClusterKey): void
-  /** @param key the id that it named */
+  /** @param key the key ID that the peer sent, if any */
   failed(why: TunnelFault, key: number | undefined): void
 }
 
-/** The answering side, a few at a time: a handshake takes more than a millisecond. */
+/**
+ * The server side of TLS connections. Handshakes are throttled, because each takes over a
+ * millisecond.
+ */
 export class Tunnels {
   private readonly keys: Keys
   private readonly turns = new HandshakeTurns()
@@ -73,7 +76,7 @@ export class Tunnels {
     this.keys = keys
   }
 
-  /** @param first what was read of it already */
+  /** @param first the bytes already read from the socket */
   answer(socket: Socket, first: Buffer, arrival: TunnelArrival): void {
     socket.pause()
     socket.unshift(first)
@@ -85,7 +88,8 @@ export class Tunnels {
   private begin(socket: Socket, arrival: TunnelArrival): void {
     let named: ClusterKey | undefined
     let id: number | undefined
-    // Node takes it for a socket as for a server; its types know it for a server alone.
+    // Node supports `pskCallback` on a server-side socket, but its types declare it only for
+    // servers.
     const options: TLSSocketOptions & Pick<TlsOptions, 'pskCallback'> = {
       isServer: true,
       secureContext,
@@ -112,15 +116,15 @@ function idIn(identity: string): number | undefined {
   return /^\d{1,3}$/.test(identity) ? Number(identity) : undefined
 }
 
-/** Handshakes in one turn: together they hold up datagrams for some milliseconds. */
+/** Limits the delay of datagram processing to a few milliseconds. */
 const AT_ONCE = 4
 
 /**
- * Does costly things a few in each turn of the event loop, so that datagrams and deadlines come between them: when a
- * thousand peers return at once, all of them connect.
+ * Runs a few handshakes per event loop tick, so that datagrams and timers are not starved when a
+ * thousand peers reconnect at once.
  */
 export class HandshakeTurns {
-  /** Bounded by the connections that an agent takes. */
+  /** Bounded by the agent's connection limit. */
   private readonly waiting: (() => void)[] = []
   private isDue = false
 

@@ -1,13 +1,16 @@
-/** An event in words that a person reads: what happened to whom, then the details that matter. */
+/** Formats an event as a line of text: its name, its subject, then its details. */
 import { PHI_PROVED } from '../../gossip/probes/phi.js'
 import type { Announcement, Detail } from './saying.js'
 
-/** @param own the host id of the agent that says it: another node may have its name, as the one that it replaces */
+/**
+ * @param own the emitting agent's host ID. Names alone are ambiguous, because a replacement can
+ *   share the name of the node that it replaces.
+ */
 export function eventText(said: Announcement, own: string = said.hostId): string {
   const isOwn = said.node === said.agent && said.hostId === own
   const about = isOwn ? '' : ` ${said.node} (${said.hostId.slice(0, 8)})`
   const details = Object.entries(said.details)
-    // The reason has them as text.
+    // `reason` already contains the steps as text.
     .filter(([key]) => key !== 'steps')
     .map(([key, value]) => ` ${key}=${words(value)}`)
   return `${said.event}${about}${details.join('')}`

@@ -1,6 +1,6 @@
 /**
- * The events of an agent by name: how grave each is, and what it says to logs, streams and programs
- * beside its subject. docs/api.md says what they mean.
+ * The definition of every agent event: its log level, and the details that it carries to logs,
+ * streams and applications. docs/api.md explains what each event means.
  */
 import { sayRefused, toldStep, type AdvisedRefusal } from '../../base/advice.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
@@ -11,30 +11,37 @@ import type { Identity } from '../../gossip/identity.js'
 import { formatRange } from '../../ring/range.js'
 import type { Announcement, Detail, LogLevel, Saying } from './saying.js'
 
-/** An event of the node that is announced as it comes. Of locks the agent itself announces `lock.lost` alone. */
+/**
+ * The node events that the agent emits as they are. Of the lock events, it emits only its own
+ * `lock.lost`.
+ */
 type Told = Exclude<NodeEvent, LockEvent>
 
-/** How an event is announced. */
+/** An event's log level, and how to extract its details. */
 interface Line<Said> {
   readonly level: LogLevel
   details(said: Said): Readonly<Record<string, Detail>>
 }
 
-/** An event that the agent itself announces, with these details. */
+/**
+ * Defines an event that originates in the agent, not in the node. Its details pass through
+ * unchanged.
+ */
 function own<Details>(level: LogLevel) {
   return { level, details: (said: Details): Details => said }
 }
 
-/** A service that runs beside an agent: its name, its address, and an id that tells the services of one agent apart. */
+/** Identifies a service instance. `serviceId` is unique per agent. */
 type ServicePlace = Readonly<Record<'service' | 'serviceId' | 'address', string>>
 
-/** Where a node is reached, and its generation. */
 const of = ({ address, generation }: Identity) => ({ address, generation })
 
-/** The node that suspects another one, with its phi; `hostId` is null where this agent does not know it. */
+/**
+ * Describes a node that suspects another. `hostId` is null if this agent does not know that node.
+ */
 const accuser = ({ name, hostId, phi }: Accuser) => ({ name, hostId, phi })
 
-/** The reason has the steps as text too, for those who read nothing else. */
+/** `reason` repeats the steps as text, for consumers that ignore `steps`. */
 const refused = (
   said: AdvisedRefusal,
 ): { readonly reason: string; readonly steps?: readonly Detail[] } => {
@@ -93,7 +100,10 @@ export const events = {
       readonly epoch: number
       readonly digest: string
       readonly why: readonly string[]
-      /** Ids of movements that it begins, goes on with or ends; absent where it touches none. */
+      /**
+       * The IDs of the range movements that the change starts, advances or ends. Absent if there
+       * are none.
+       */
       readonly moves?: readonly string[]
     } => ({ epoch, digest, why }),
   },
@@ -165,7 +175,7 @@ export const events = {
   'agent.stopped': own<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
   'operator.acted': own<{
     readonly by: string
-    /** Which request it was, as the answer had it in `x-request-id`. */
+    /** The value of `x-request-id` in the response. */
     readonly requestId: string
     readonly request: string
     readonly wish: string
@@ -209,23 +219,23 @@ export const events = {
     details: (said) => ({ command: said.command, ...refused(said) }),
   },
   'database.primary': own<{
-    /** Of Patroni, '' for `/`. */
+    /** The Patroni namespace, or '' for `/`. */
     readonly namespace: string
     readonly database: string
     readonly primary: string
-    /** The one before it; null for the first. */
+    /** The previous primary, or null for the first. */
     readonly before: string | null
-    /** When it became primary, the same at all agents; ISO 8601. */
+    /** When the new primary took over, in ISO 8601. All agents report the same value. */
     readonly since: string
-    /** When the one before was heard last, where its silence was the reason; ISO 8601. */
+    /** If the previous primary's session expired, its last renewal in ISO 8601. */
     readonly silentSince: string | null
   }>('warn'),
   'service.up': own<ServicePlace>('info'),
   'service.down': own<
     ServicePlace & {
-      /** `down` with its agent, `gone` where nobody tells of it any more. */
+      /** `down` if the service's agent is down, and `gone` if it is no longer registered. */
       readonly state: 'starting' | 'failing' | 'draining' | 'down' | 'gone'
-      /** The last words of its check. */
+      /** The last output of its health check. */
       readonly words: string
     }
   >('warn'),
@@ -241,12 +251,12 @@ export const events = {
 /** The name of an event: `member.down`, `view.changed` and so on. */
 export type EventName = keyof typeof events
 
-/** What each event says beside its subject, by name. */
+/** The details of each event, by event name. */
 export type EventDetails = {
   readonly [K in EventName]: Readonly<ReturnType<(typeof events)[K]['details']>>
 }
 
-/** An event whose name tells the type of its details; without a name any of them. */
+/** An event with details typed by its name. Without a type argument, the union of all events. */
 export type AgentEvent<Name extends EventName = EventName> = {
   readonly [K in Name]: Announcement & {
     readonly event: K
@@ -254,7 +264,7 @@ export type AgentEvent<Name extends EventName = EventName> = {
   }
 }[Name]
 
-/** Tells whether it is the event of that name. */
+/** Narrows an event by its name. */
 export function isEvent<Name extends EventName>(
   said: Announcement,
   name: Name,
@@ -262,7 +272,7 @@ export function isEvent<Name extends EventName>(
   return said.event === name
 }
 
-/** An event of the node as it is announced. */
+/** Converts a node event to the payload that the agent emits. */
 export function sayingOf(event: Told): Saying {
   const lines: Readonly<Record<Told['kind'], Line<Told>>> = events
   const line = lines[event.kind]

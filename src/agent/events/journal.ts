@@ -1,27 +1,34 @@
 /**
- * The last announcements of this agent, numbered, and its listeners. A listener that comes back with the last
- * number that it saw gets what it missed, and is told where some of that is no longer kept.
+ * Numbers the agent's events, retains the latest ones, and delivers them to listeners. A listener
+ * that returns with the last ID it saw gets the events it missed, and learns if some are no longer
+ * retained.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Announcement, Saying } from './saying.js'
 
-/** Announcements kept for listeners that come back; each takes a few hundred bytes. */
+/** The number of events retained for replay. Each takes a few hundred bytes. */
 const KEPT = 4096
 
 export type Listener = (said: Announcement) => void
 
 export interface MissedEvents {
-  /** What was announced after the number given, as far as it is kept, oldest first. */
+  /** The retained events after the given ID, oldest first. */
   readonly missed: readonly Announcement[]
-  /** Some of what was missed is no longer kept, or belongs to another run of the agent. */
+  /**
+   * Whether some missed events are no longer retained, or the ID is from another run of the agent.
+   */
   readonly gap: boolean
-  /** The id just before the first of `missed`: a listener that hears nothing more comes back with it. */
+  /**
+   * The ID just before the first of `missed`. A listener that receives no further event resumes
+   * from it.
+   */
   readonly at: string
 }
 
 /**
- * What a listener throws reaches nobody who could catch it, and ends the program unless it says otherwise. It
- * must not end the step of the agent that announces: an agent that goes on after half a step votes no more.
+ * Calls a listener, and rethrows its error asynchronously as an uncaught exception. The error must
+ * not interrupt the agent's current step, because an agent that continues after a partial step
+ * stops voting.
  */
 export function tell<Said>(listener: (said: Said) => unknown, said: Said): void {
   try {
@@ -35,23 +42,29 @@ export function tell<Said>(listener: (said: Said) => unknown, said: Said): void 
 
 export class Journal {
   announced = 0
-  /** Announcements by event name; bounded by the kinds of events there are. */
+  /** Event counts by name. Bounded by the number of event names. */
   readonly counts = new Map<string, number>()
-  /** When this run of the agent began, in epoch milliseconds: the first half of each id. */
+  /**
+   * The start of this run of the agent in epoch milliseconds, used as the first half of each event
+   * ID.
+   */
   private readonly run: number
   readonly speaker: { readonly name: string; readonly hostId: HostId }
   private readonly now: () => number
   private readonly kept: number
-  /** A ring of at most the last `kept` announcements; number n stands at n modulo that. */
+  /** A ring buffer, bounded by the capacity. Event n is stored at n modulo the capacity. */
   private readonly ring: Announcement[] = []
-  /** Bounded by whoever subscribes; the event stream admits a fixed number. */
+  /** Bounded by the subscribers, which the event stream limits. */
   private readonly listeners = new Set<Listener>()
-  /** What is being told, and what listeners caused meanwhile; bounded by what they cause at once. */
+  /**
+   * The event being delivered, followed by those that its listeners emitted. Bounded by what
+   * listeners emit synchronously.
+   */
   private readonly untold: Announcement[] = []
 
   /**
-   * @param now epoch milliseconds; its first value names this run, so that numbers of two runs are
-   * never mixed
+   * @param now returns epoch milliseconds. Its first value identifies this run, so that IDs from
+   *   different runs never collide.
    */
   constructor(
     speaker: { readonly name: string; readonly hostId: HostId },
@@ -65,9 +78,10 @@ export class Journal {
   }
 
   /**
-   * Every listener hears announcements in the order of their numbers, also those that another listener causes.
+   * Emits an event. Every listener receives events in sequence order, even those emitted by another
+   * listener.
    *
-   * @param write is given it before the listeners
+   * @param write receives the event before the listeners
    */
   announce(saying: Saying, write?: Listener): Announcement {
     const number = ++this.announced
@@ -94,7 +108,7 @@ export class Journal {
     return said
   }
 
-  /** @returns what ends the subscription */
+  /** @returns a function that unsubscribes */
   subscribe(listener: Listener): () => void {
     this.listeners.add(listener)
     return () => {
@@ -102,7 +116,7 @@ export class Journal {
     }
   }
 
-  /** @param id the last number seen; without it nothing was missed */
+  /** @param id the last event ID seen, or undefined to start from now */
   since(id: string | undefined): MissedEvents {
     if (id === undefined) return { missed: [], gap: false, at: `${this.run}-${this.announced}` }
     const [run, number] = id.split('-').map(Number)
@@ -110,7 +124,7 @@ export class Journal {
     const oldest = Math.max(1, this.announced - this.kept + 1)
     const wanted = known ? number + 1 : 1
     const first = Math.max(wanted, oldest)
-    // At most as many as the ring holds.
+    // Bounded by the capacity.
     const missed: Announcement[] = []
     for (let next = first; next <= this.announced; next++) {
       const said = this.ring[next % this.kept]

@@ -1,43 +1,46 @@
 /**
- * Writes the finished lines of a log. A reader that is gone or too slow, or a disk that is full, costs lines and
- * never holds up the agent. Lines wait within a bound; further ones are dropped and counted until half of the room is
- * free, and then the log says how many are missing.
+ * Writes formatted log lines without ever blocking the agent. If the reader is slow or gone, or the
+ * disk is full, lines are buffered up to a limit. Further lines are dropped until the buffer is
+ * half empty, and then the number of dropped lines is logged.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 
-/** Bytes that wait for a reader: some thousand lines. */
+/** Enough for a few thousand lines. */
 const WAITING_MAX = 1024 * 1024
-/** The first pause after a reader took nothing; each further one is twice as long, up to AGAIN_MAX. */
+/** The retry delay doubles after each attempt that writes nothing, up to `AGAIN_MAX`. */
 const AGAIN: Millis = 10
 const AGAIN_MAX: Millis = 1000
-/** Longest that an agent which ends waits for a reader. */
+/** How long a stopping agent waits for buffered lines to be written. */
 const FAREWELL: Millis = 1000
 
-/** Where lines go. */
+/** A non-blocking destination for log lines. */
 export interface Outlet {
-  /** @returns how many of the bytes were taken */
+  /** @returns the number of bytes accepted */
   give(bytes: Uint8Array): number
   close(): void
 }
 
 export class LineSink {
-  /** Lines that were never written, in all. */
+  /** The total number of dropped lines. */
   dropped = 0
   private readonly outlet: Outlet
   private readonly onGap: (lines: number) => void
-  /** Bounded: WAITING_MAX bytes. */
+  /** Bounded by `WAITING_MAX` bytes. */
   private waiting: Uint8Array[] = []
   private waitingBytes = 0
-  /** Lines dropped since the log last said how many. */
+  /** Lines dropped since the last report. */
   private gap = 0
   private timer: NodeJS.Timeout | undefined
   private again = AGAIN
-  /** From then on its descriptor may be that of another file. */
+  /** Nothing may be written after closing, because the file descriptor may have been reused. */
   private closed = false
 
-  /** @param onGap is told how many lines are missing, and has the log say so: that line is the next to be taken */
+  /**
+   * @param onGap receives the number of dropped lines and should log it. That line is the next one
+   *   accepted.
+   */
   constructor(outlet: Outlet, onGap: (lines: number) => void) {
     this.outlet = outlet
     this.onGap = onGap
@@ -57,10 +60,11 @@ export class LineSink {
     if (this.timer === undefined) this.flush()
   }
 
-  /** Resolves when all was taken, or the reader was given its time. */
+  /** Resolves when all lines are written or the timeout has passed. */
   async close(): Promise<void> {
     for (let waited = 0; waited < FAREWELL; waited += AGAIN) {
-      // What was said just now, also of a gap, may take a turn through the logger.
+      // The latest lines, including a report of dropped ones, may need a tick to pass through the
+      // logger.
       await turn()
       this.flush()
       await turn()
@@ -103,7 +107,10 @@ export class LineSink {
   }
 }
 
-/** A descriptor is written to directly: its stream would end with the first error. */
+/**
+ * Writes directly to the stream's file descriptor if it has one, because the stream would close on
+ * its first error.
+ */
 export function outletOf(stream: NodeJS.WritableStream): Outlet {
   if (!('fd' in stream) || typeof stream.fd !== 'number') return throughStream(stream)
   const given = stream.fd
@@ -113,7 +120,7 @@ export function outletOf(stream: NodeJS.WritableStream): Outlet {
       try {
         return writeSync(fd, bytes)
       } catch {
-        // No reader, no room in the pipe or on the disk: all of them may be over later.
+        // No reader, a full pipe or a full disk. Each may be temporary.
         return 0
       }
     },
@@ -138,8 +145,8 @@ function throughStream(stream: NodeJS.WritableStream): Outlet {
 }
 
 /**
- * A pipe or terminal opened anew, so that no write ever waits for its reader, whatever the others
- * set that share the descriptor. A socket cannot be opened so: Node has seen to it.
+ * Reopens a pipe or terminal in non-blocking mode, independent of other processes that share the
+ * descriptor. A socket cannot be reopened, but Node has already made it non-blocking.
  */
 function withoutWaiting(fd: number): number {
   if (fstatSync(fd).isFile()) return fd

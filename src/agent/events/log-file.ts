@@ -1,7 +1,7 @@
 /**
- * A log in a file, which begins anew when it is large or old. The former files are FILE.1, FILE.2 and so on, the newest
- * first, as logrotate names them. Before each line it is looked where the file is: whoever moves it away, such as logrotate
- * itself, need not tell the agent.
+ * A log file that is rotated by size or age. Rotated files are named FILE.1, FILE.2 and so on,
+ * newest first, as with logrotate. The path is checked before every line, so an external tool can
+ * move the file without notifying the agent.
  */
 import {
   closeSync,
@@ -20,23 +20,23 @@ import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
 import type { Outlet } from './line-sink.js'
 
-/** A log in a file, and when the next file begins. */
+/** A log file and its rotation policy. */
 export interface LogFile {
   readonly path: string
-  /** Bytes at which the next file begins; 0 for no limit. */
+  /** The size in bytes at which the file is rotated, or 0 for no limit. */
   readonly size: number
-  /** Days after which the next file begins, at midnight UTC; 0 for no limit. */
+  /** The age in days at which the file is rotated, at midnight UTC, or 0 for no limit. */
   readonly days: number
-  /** How many former files are kept. */
+  /** The number of rotated files to keep. */
   readonly keep: number
 }
 
 const DAY = 86_400_000
-/** From a Monday to the first of January 1970. With this a file of seven days begins on a Monday. */
+/** The Unix epoch was a Thursday. This offset makes weekly files start on Monday. */
 const MONDAY = 3
 
 const { O_APPEND, O_NOCTTY, O_NONBLOCK, O_WRONLY } = constants
-/** Else the opening of a pipe would wait for a reader, and so would each write. */
+/** Without O_NONBLOCK, opening or writing a pipe would wait for a reader. */
 const WITHOUT_WAITING = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY
 
 /** @throws {OperatorError} log.unwritable */
@@ -44,13 +44,14 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
   const opened = openFile(given)
   if (opened === undefined || !fstatSync(opened).isFile()) return pipeOutlet(given, opened)
   let fd = opened
-  // A link stays as it is, be it one to another disk or /dev/stdout.
+  // Rotate the target of a symlink, not the link, which may point to another disk or to
+  // /dev/stdout.
   const path = lstatSync(given).isSymbolicLink() ? realpathSync(given) : given
   const periodOf = (time: number): number => Math.floor((time / DAY + MONDAY) / days)
-  /** The period in which a file was last put aside for its age. File systems have clocks of their own, which may lag. */
+  /** Limits rotation by age to once per period, because a file system's clock may lag. */
   let turnedIn: number | undefined
 
-  /** Puts the file aside if that is due, and opens the one that has its name now. */
+  /** Rotates the file if that is due, and reopens the path if the file was moved. */
   const turn = (more: number): void => {
     const found = statSync(path, { throwIfNoEntry: false })
     const isLarge = size > 0 && found !== undefined && found.size + more > size
@@ -72,7 +73,7 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
         turn(bytes.length)
         return writeSync(fd, bytes)
       } catch {
-        // No room on the disk, or no right to write: both may be over later.
+        // A full disk or a missing permission. Either may be temporary.
         return 0
       }
     },
@@ -81,9 +82,9 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
 }
 
 /**
- * A pipe or a terminal is never put aside, and nobody waits for its reader.
+ * Writes to a pipe or terminal, without rotation and without blocking.
  *
- * @param opened undefined for a pipe that has had no reader yet
+ * @param opened undefined for a pipe that has no reader yet
  */
 function pipeOutlet(path: string, opened: number | undefined): Outlet {
   let fd = opened
@@ -93,7 +94,7 @@ function pipeOutlet(path: string, opened: number | undefined): Outlet {
         fd ??= openSync(path, WITHOUT_WAITING)
         return writeSync(fd, bytes)
       } catch {
-        // No reader, or no room in the pipe: both may be over later.
+        // No reader, or a full pipe. Either may be temporary.
         return 0
       }
     },
@@ -103,12 +104,13 @@ function pipeOutlet(path: string, opened: number | undefined): Outlet {
   }
 }
 
-/** Gives a file the next number; FILE itself becomes FILE.1. */
+/** Renames FILE.(next - 1) to FILE.next. FILE itself becomes FILE.1. */
 function putAside(path: string, next: number): void {
   try {
     renameSync(next === 1 ? path : `${path}.${next - 1}`, `${path}.${next}`)
   } catch {
-    // There are not so many yet; or the folder is closed to the agent, and the file goes on.
+    // The source does not exist yet, or the directory is not writable. Logging continues either
+    // way.
   }
 }
 

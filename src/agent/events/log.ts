@@ -1,6 +1,6 @@
 /**
- * What an agent logs: events, and messages for people. A program may hand in a logger of its own, of winston or of pino,
- * and gets each of them with the same fields as in the log of `murmur agent`, which `own-log.ts` writes.
+ * The agent's log interface, for events and messages. An application may supply a winston or pino
+ * logger, which receives the same fields as the log of `murmur agent` (see `own-log.ts`).
  */
 import type { HostId } from '../../gossip/identity.js'
 import { toldStep, type AdvisedStep } from '../../base/advice.js'
@@ -10,24 +10,33 @@ import { eventText } from './event-text.js'
 import { tell } from './journal.js'
 import { fieldsOf, type Announcement, type LogLevel } from './saying.js'
 
-/** Where an agent writes what happens, in words and as events. */
+/** The destination of an agent's events and messages. */
 export interface Log {
-  /** This level and the graver ones are written; it may be changed. A log of your own may lack it. */
+  /** The minimum severity to write. It can be changed at runtime. Optional in a custom log. */
   level?: LogLevel
-  /** Whether something of this level is written at all; costs nothing to ask. */
+  /** Whether this level is enabled. Cheap to call. */
   writes(level: LogLevel): boolean
   event(said: Announcement): void
-  /** @param steps the advice in the message as values */
+  /**
+   * Logs a message.
+   * @param steps the message's advice in structured form
+   */
   say(level: LogLevel, message: string, steps?: readonly AdvisedStep[]): void
-  /** The same log for one agent, whose messages name it: several agents may share a log. One of your own may lack it. */
+  /**
+   * Returns a log whose messages identify one agent, since several agents may share a log. Optional
+   * in a custom log.
+   */
   child?(speaker: Speaker): Log
   /** How `logMessage` spells commands and settings. The agent sets it; omit it in your own log. */
   readonly style?: MessageStyle
   /** How many lines were dropped because their reader was gone or too slow. */
   readonly dropped: number
-  /** Has `then` called before the first event after a gap, with the number of events that are missing there. */
+  /**
+   * Registers a callback that receives the number of dropped lines, before the first event after
+   * the gap.
+   */
   onGap(then: (lines: number) => void): void
-  /** Resolves when every line was written, or its reader did not take it in time. */
+  /** Resolves when all lines are written, or writing has timed out. */
   close(): Promise<void>
 }
 
@@ -54,10 +63,12 @@ export function withStyle(log: Log, style: MessageStyle): Log {
   })
 }
 
-/** Whom the messages of an agent name, as it is known when they are said. */
+/**
+ * The agent that log messages are attributed to. The fields are read when each message is logged.
+ */
 export interface Speaker {
   name: string
-  /** null while its node has none yet. */
+  /** Null until the node has been created. */
   hostId: HostId | null
 }
 
@@ -75,13 +86,16 @@ export interface WinstonLogger {
   readonly levels?: object
 }
 
-/** A logger of pino, or another one that has a method for each level, for the fields and the message: bunyan, Fastify's. */
+/**
+ * A pino logger, or any logger with one method per level that takes fields and a message, such as
+ * bunyan or Fastify's.
+ */
 export interface PinoLogger extends Readonly<Record<LogLevel, PinoMethod>> {
   isLevelEnabled?(level: string): boolean
 }
 type PinoMethod = (fields: object, message: string) => unknown
 
-/** For programs that embed an agent and listen to it themselves. */
+/** Discards everything. The default for embedded agents. */
 export const silentLog: Log = {
   writes: () => false,
   event: () => undefined,
@@ -91,17 +105,17 @@ export const silentLog: Log = {
   close: () => Promise.resolve(),
 }
 
-/** What is logged at a time. */
+/** One log line before formatting. */
 export interface LoggedLine {
   /** ISO 8601, UTC. */
   readonly time: string
   readonly level: LogLevel
   readonly message: string
-  /** The others that a line of JSON has. */
+  /** The other fields of a JSON log line. */
   readonly fields: Readonly<Record<string, unknown>>
 }
 
-/** A log that gives to `write` what its level admits. */
+/** Creates a log that passes lines of enabled levels to `write`. */
 export function logOver(
   writes: (level: LogLevel) => boolean,
   write: (logged: LoggedLine) => void,
@@ -128,7 +142,11 @@ export function logOver(
   }
 }
 
-/** What a program hands in, as a log. @throws {TypeError} where it is none */
+/**
+ * Wraps the application's logger as a `Log`.
+ *
+ * @throws {TypeError} if the logger is of no supported kind
+ */
 export function logOf(given: Log | WinstonLogger | PinoLogger): Log {
   if (isLog(given)) return given
   if (isWinston(given)) return logToWinston(given)
@@ -138,9 +156,12 @@ export function logOf(given: Log | WinstonLogger | PinoLogger): Log {
   )
 }
 
-/** A logger may print messages as they are, and names in them come from other nodes: these are shown. */
+/**
+ * Messages are escaped, because they can contain names from other nodes and the logger may print
+ * them verbatim.
+ */
 function logToWinston(logger: WinstonLogger): Log {
-  // Winston has the levels of syslog too, and there this one is called by its whole name.
+  // With winston's syslog levels, `warn` is called `warning`.
   const isSyslog = logger.levels !== undefined && 'warning' in logger.levels
   const nameOf = (level: LogLevel): string => (isSyslog && level === 'warn' ? 'warning' : level)
   return logOver(
@@ -153,7 +174,7 @@ function logToWinston(logger: WinstonLogger): Log {
   )
 }
 
-/** Pino has a time and a level of its own. */
+/** Pino adds the time and the level itself. */
 function logToPino(logger: PinoLogger): Log {
   return logOver(
     (level) => logger.isLevelEnabled?.(level) ?? true,
@@ -165,7 +186,7 @@ const isLog = (given: unknown): given is Log => has(given, 'event', 'say')
 const isWinston = (given: unknown): given is WinstonLogger => has(given, 'log')
 const isPino = (given: unknown): given is PinoLogger => has(given, 'error', 'warn', 'info', 'debug')
 
-/** Whether a value has these methods: a program in JavaScript may hand in anything. */
+/** A runtime check, because JavaScript callers can pass anything. */
 function has(given: unknown, ...methods: readonly string[]): boolean {
   if (typeof given !== 'object' || given === null) return false
   return methods.every((name) => typeof Reflect.get(given, name) === 'function')

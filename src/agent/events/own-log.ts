@@ -1,6 +1,7 @@
 /**
- * The log of `murmur agent`: winston makes lines of text or JSON, and `LineSink` writes them. Events go to standard output
- * and messages to standard error. With a file all go there, in their order, and errors to standard error too.
+ * The log of `murmur agent`: winston formats text or JSON lines, and `LineSink` writes them. Events
+ * go to standard output and messages to standard error. With a log file, everything goes to the
+ * file in order, and errors also to standard error.
  */
 import { createRequire } from 'node:module'
 import { Writable } from 'node:stream'
@@ -11,7 +12,7 @@ import { logOver, type Log, type LoggedLine, type Speaker } from './log.js'
 import { fileOutlet, type LogFile } from './log-file.js'
 import type { LogLevel } from './saying.js'
 
-/** How a log is written, and where to. */
+/** The format, level and destinations of a log. */
 export interface LogOptions {
   readonly format: 'text' | 'json'
   readonly level: LogLevel
@@ -23,13 +24,14 @@ export interface LogOptions {
 type Format = Winston.Logform.Format
 type Entry = Winston.Logform.TransformableInfo
 
-/** Levels from the gravest on. */
+/** Most severe first. */
 const LEVELS = { error: 0, warn: 1, info: 2, debug: 3 } as const satisfies Record<LogLevel, number>
 
 /**
- * Opens the log of an agent.
+ * Opens an agent's log.
  *
- * @param winston is loaded here where it is not given: a program with a logger of its own does without it
+ * @param winston loaded on demand by default, so that applications with their own logger never load
+ *   it
  * @throws {OperatorError} log.unwritable
  */
 export function openLog(
@@ -43,7 +45,7 @@ export function openLog(
   let tellGap = (count: number): void => last.say('warn', missing(count))
   const first = new LineSink(file ? fileOutlet(file) : outletOf(out), (count) => tellGap(count))
   const second = new LineSink(outletOf(err), (count) => {
-    // The file has all that standard error lacks.
+    // With a log file, lines dropped from standard error are still in the file.
     if (!file) last.say('warn', missing(count))
   })
   const to = (sink: LineSink, made: Format): Winston.transport =>
@@ -62,7 +64,7 @@ export function openLog(
     ],
   })
   const write = ({ time, level: grave, message, fields }: LoggedLine): void =>
-    // In the order of the fields that released builds wrote.
+    // Keep the field order of released versions.
     void logger.log(
       'event' in fields
         ? { time, level: grave, ...fields, message }
@@ -87,7 +89,7 @@ export function openLog(
       await second.close()
     },
   })
-  /** Says what concerns the log itself. */
+  /** The most recently created log, used for messages about logging itself. */
   let last = logFor()
   return last
 }

@@ -1,45 +1,50 @@
-/** The shapes of what an agent says to the outside: a flat object for each event. */
+/** The types of the events that an agent emits, and their flat JSON form. */
 import type { HostId, Identity } from '../../gossip/identity.js'
 
-/** How grave an event is. */
+/** The severity of an event or message. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug'
 
-/** What a detail of an event may be: whatever JSON can say. */
+/** The value of an event detail: any JSON value. */
 export type Detail =
-  string | number | boolean | null | readonly Detail[] | { readonly [key: string]: Detail }
+  | string
+  | number
+  | boolean
+  | null
+  | readonly Detail[]
+  | { readonly [key: string]: Detail }
 
-/** An event as logs, the event stream and embedding programs get it. */
+/** An event as delivered to logs, the event stream and embedding applications. */
 export interface Announcement {
-  /** RUN-NUMBER: names this event among all that this run of the agent announced. */
+  /** A unique ID of the form RUN-SEQUENCE, in which RUN identifies this run of the agent. */
   readonly id: string
   /** ISO 8601, UTC. */
   readonly time: string
   readonly level: LogLevel
   readonly event: string
-  /** Name of the node that it is about. */
+  /** The name of the node that the event is about. */
   readonly node: string
   readonly hostId: HostId
-  /** Name of the agent that says so. */
+  /** The name of the agent that emitted the event. */
   readonly agent: string
   readonly details: Readonly<Record<string, Detail>>
 }
 
-/** What an event amounts to, before it has a number and a time. */
+/** An event before it gets its ID and time. */
 export interface Saying {
   readonly level: LogLevel
   readonly event: string
-  /** The subject; the speaker itself where undefined. */
+  /** The node that the event is about. Defaults to the emitting agent. */
   readonly about?: Pick<Identity, 'name' | 'hostId'>
   readonly details: Readonly<Record<string, Detail>>
 }
 
-/** The flat shape of a line of JSON. */
+/** Returns the event as one flat object, as in a JSON log line. */
 export function flat(said: Announcement): Readonly<Record<string, Detail>> {
   const { time, level } = said
   return { time, level, ...fieldsOf(said) }
 }
 
-/** What an event says beside its time and level. */
+/** Returns the flat fields other than time and level. */
 export function fieldsOf(said: Announcement): Readonly<Record<string, Detail>> {
   const { event, node, hostId, agent, id } = said
   return { event, node, hostId, agent, ...said.details, id }

@@ -1,7 +1,7 @@
 /**
- * Looks after the addresses at which an agent listens. The system may end a socket while the process lives,
- * or somebody delete the file of a Unix socket, and no event tells the agent that nobody reaches it there any
- * more. So each address is checked every few seconds, and opened anew where it is closed.
+ * Checks every few seconds that the agent's sockets still listen, and reopens those that do not.
+ * The operating system can close a socket, and a Unix socket's file can be deleted, without any
+ * event in the process.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
 import type { Millis } from '../../base/machine.js'
@@ -9,30 +9,32 @@ import { errorText } from '../../base/thrown.js'
 import type { ListeningAddress } from '../net/listening-address.js'
 import type { Findings } from './own-findings.js'
 
-/** Between two checks: shorter than the time in which others call a silent node down. */
+/** Shorter than the time that peers take to mark a silent node down. */
 const LOOK: Millis = 5000
 
 export interface UpkeepListener {
-  /** The agent no longer listens at an address. `opened` follows once it does again. */
+  /**
+   * Called when the agent stops listening at an address. `opened` is called when it listens again.
+   */
   readonly shut: (address: string) => void
   readonly opened: (address: string) => void
   readonly findings: Findings
 }
 
 /**
- * Begins to look after them: an agent listens at a handful of addresses.
+ * Starts watching the agent's few listening sockets.
  *
- * @returns ends it, and resolves once nothing is opened any more
+ * @returns a function that stops the watchdog, and resolves when any running check has finished
  */
 export function keepListening(
   posts: readonly ListeningAddress[],
   { shut, opened, findings }: UpkeepListener,
 ): () => Promise<void> {
-  /** Why they could not be opened again; at most one a post. */
+  /** The last error from reopening each closed listener. Bounded by the listeners. */
   const troubles = new Map<ListeningAddress, string>()
 
   const keep = async (post: ListeningAddress): Promise<void> => {
-    // One that was shut may stand again by itself: somebody has put its file back.
+    // A closed listener can recover by itself, if its socket file is put back.
     const stands = await post.stands()
     if (stands && !troubles.has(post)) return
     if (!troubles.has(post)) shut(post.address)

@@ -1,7 +1,7 @@
 /**
- * An API that other hosts reach and that asks for no token: whoever comes can end agents and change
- * the ring. No node begins with that by accident. One that did so before goes on, and the doctor
- * names it.
+ * Guards against an API that other hosts can reach without a token, which lets anyone stop agents
+ * and change the ring. A new node needs --api-open for that. A node that already ran that way may
+ * continue, and the doctor reports it.
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
@@ -11,7 +11,10 @@ import type { Configuration } from '../configuration/configuration.js'
 import type { Opened } from '../disk/data-directory.js'
 import { OperatorError } from '../failure.js'
 
-/** @param api where it listens: '' for an agent without one */
+/**
+ * Whether other hosts can use the API without a token.
+ * @param api the listen address, or '' if the API is disabled
+ */
 export function isOpenApi(
   api: Address,
   { tokensFile }: Pick<Configuration, 'tokensFile'>,
@@ -19,7 +22,7 @@ export function isOpenApi(
   return tokensFile === '' && isBeyondLoopback(api)
 }
 
-/** Whether other hosts may reach an API that listens there. */
+/** Whether other hosts may be able to reach this listen address. */
 export function isBeyondLoopback(api: Address): boolean {
   const place = splitAddress(api)
   return place !== undefined && !isLoopback(place.host)
@@ -41,7 +44,7 @@ export function checkOpenApi(
   )
 }
 
-/** What the doctor says of an API that is open without --api-open, as released builds allowed. */
+/** The finding for an API that is open without --api-open, as older versions allowed. */
 export function openApiFinding(api: Address): Finding {
   return createFinding('api.open', { address: api })
 }

@@ -1,36 +1,40 @@
 /**
- * What this agent finds wrong with itself. Whatever notices a trouble tells it here and says when
- * it is over; the doctor of every agent then names it (`src/cluster/reports/findings-fact.ts`).
+ * The problems that this agent has detected in itself. Components report and clear them here. They
+ * are gossiped as metadata, so that the doctor on every agent lists them
+ * (`src/cluster/reports/findings-fact.ts`).
  */
 import type { Finding, FindingCode } from '../../cluster/reports/finding.js'
 import { FINDINGS_FACT, findingsFactBytes } from '../../cluster/reports/findings-fact.js'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { Millis } from '../../base/machine.js'
 
-/** Between a change and its fact, which gossip carries to all nodes: a flickering trouble makes two a second. */
+/** Coalesces changes, so that a flapping problem causes at most two gossip updates per second. */
 const PAUSE: Millis = 500
-/** Before a fact that was refused is published again: those of programs may have left it no room. */
+/** Publishing fails if the application's metadata has used up the quota. */
 const AGAIN: Millis = 30_000
 
-/** What was found on a disk, and dealt with: nothing ends it, so it is told for a day after the last time. */
+/**
+ * Disk problems that were handled when found. Nothing clears them, so they expire a day after the
+ * last occurrence, unless critical.
+ */
 const PAST: readonly FindingCode[] = ['rows.damaged', 'rows.lost', 'state.lost']
 const DAY: Millis = 86_400_000
 
-/** The findings in the hands of a part that notices a trouble. */
+/** The interface through which a component reports and clears findings. */
 export type Findings = Pick<OwnFindings, 'tell' | 'over'>
 
 export class OwnFindings {
   private readonly command: (command: NodeCommand) => string | undefined
   private readonly bytesOf: (found: readonly Finding[]) => Uint8Array | null
-  /** At most one a code. */
+  /** Bounded: one finding per code. */
   private readonly found = new Map<FindingCode, Finding>()
   private timer: NodeJS.Timeout | undefined
-  /** The ends of those in PAST; at most one for each. */
+  /** Bounded: one timer per code in `PAST`. */
   private readonly ends = new Map<FindingCode, NodeJS.Timeout>()
 
   /**
-   * @param command says why it was refused, if it was
-   * @param bytesOf the fact as the others read it
+   * @param command runs a node command, and returns the reason if it was rejected
+   * @param bytesOf encodes the findings as a metadata value
    */
   constructor(
     command: (command: NodeCommand) => string | undefined,
@@ -40,7 +44,10 @@ export class OwnFindings {
     this.bytesOf = bytesOf
   }
 
-  /** Replaces the finding of the same code, if any. @param finding its `what` leaves out the name of this node */
+  /**
+   * Replaces the finding with the same code, if any.
+   * @param finding its `what` must omit this node's name
+   */
   tell(finding: Finding): void {
     this.endLater(finding)
     const { what, next } = this.found.get(finding.code) ?? {}
@@ -53,12 +60,18 @@ export class OwnFindings {
     if (this.found.delete(code)) this.publishSoon()
   }
 
-  /** The ring has changed, and perhaps what others understand, or what is to be typed. */
+  /**
+   * Call after a ring change, which can affect the encoding that peers understand and the suggested
+   * commands.
+   */
   renew(): void {
     if (this.found.size > 0) this.publishSoon()
   }
 
-  /** Publishes what is waiting for the end of the pause, where others would misread another fact without it. */
+  /**
+   * Publishes pending changes now. Call it before publishing metadata that peers would misinterpret
+   * without them.
+   */
   publish(): void {
     if (this.timer === undefined) return
     clearTimeout(this.timer)

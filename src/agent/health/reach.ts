@@ -1,6 +1,6 @@
 /**
- * Names what keeps agents from reaching each other, as soon as it shows: an address that leads
- * nowhere, a port that lets TCP through and not UDP, an agent on loopback whose seeds are not.
+ * Diagnoses why agents cannot reach each other: a wrong advertised address, a firewall that passes
+ * TCP but not UDP, or a loopback bind address with remote seeds.
  */
 import {
   createFinding,
@@ -25,7 +25,10 @@ import type { Log } from '../events/log.js'
 import { knockAt } from '../net/knock.js'
 import type { OwnFindings } from './own-findings.js'
 
-/** Which of two agents has keys; 'another cluster': that of the seed, which has none either. */
+/**
+ * Which of two agents has a keyring. 'another cluster' means that the seed has none and belongs to
+ * a different cluster.
+ */
 export type Keyed = 'this agent' | 'the seed' | 'another cluster'
 
 interface Parts {
@@ -33,35 +36,38 @@ interface Parts {
   readonly findings: Pick<OwnFindings, 'tell' | 'over'>
   readonly say: Log['say']
   readonly view: () => GossipView
-  /** Asked at every member that comes up, when a view of all members would cost too much. */
+  /** Separate from `view`, which is too expensive to build each time a member comes up. */
   readonly seeds: () => readonly SeedView[]
   readonly identity: (hostId: HostId) => Identity | undefined
   readonly evidence: (hostId: HostId) => readonly Evidence[]
   /** Epoch milliseconds. */
   readonly now: () => number
   readonly pause: (millis: Millis) => Promise<void>
-  /** Whether the sockets of this agent can send to an address: those of IPv4 never reach IPv6. */
+  /** Whether this agent's sockets can send to the address. IPv4 sockets cannot reach IPv6. */
   readonly sendsTo: (address: Address) => boolean
-  /** Whether a seed refuses the key or the ring of this agent, which is told elsewhere. */
+  /** Whether the seed rejects this agent's key or ring. Other components report that. */
   readonly isRefusedBy: (seed: Address) => Promise<boolean>
-  /** Whether what this agent sends to a seed arrives here again, by a router or a balancer. */
+  /** Whether packets to the seed are routed back to this agent by a router or load balancer. */
   readonly leadsBack: (seed: Address) => Promise<boolean>
-  /** Which of this agent and a silent seed has keys, where only one has. */
+  /** Which of this agent and the seed has a keyring, if only one does. */
   readonly whoHasKeys: (seed: Address) => Promise<Keyed | undefined>
-  /** Whether this agent belongs to a ring: a member never changes its keys for a newcomer. */
+  /**
+   * Whether this agent is a ring member. A member is never advised to change its keys for a joining
+   * node.
+   */
   readonly isMember: () => boolean
 }
 
-/** A member's trouble is said once in this time. */
+/** Minimum time between warnings about the same member. */
 const HOUR: Millis = 3_600_000
-/** How long the result of a tried connection counts; after that a member is tried anew. */
+/** How long the result of a connection attempt is cached. */
 const LASTING: Millis = 300_000
-/** An agent that starts takes TCP connections before it answers UDP: so long it may be silent. */
+/** A starting agent accepts TCP connections up to this long before it responds to UDP. */
 const STARTING: Millis = 5000
-/** Members that `told` and `knocks` remember; each forgets all of them when it is full. */
+/** Size limit of the per-member maps. A full map is cleared. */
 const TOLD_MAX = 256
 
-/** A connection that was tried, and when, in epoch milliseconds. */
+/** The result of a connection attempt, and its time in epoch milliseconds. */
 interface Knocked {
   readonly time: number
   readonly answer: Knock
@@ -69,23 +75,23 @@ interface Knocked {
 
 export class Reach implements Acquaintance {
   private readonly parts: Parts
-  /** When each member's trouble was last said, in epoch milliseconds; at most TOLD_MAX. */
+  /** In epoch milliseconds. Bounded by `TOLD_MAX`. */
   private readonly told = new Map<HostId, number>()
-  /** The last connection that was tried to each member; bounded likewise. */
+  /** The last attempt per member. Bounded by `TOLD_MAX`. */
   private readonly knocks = new Map<HostId, Knocked>()
-  /** A connection is being tried: only one at a time is. */
+  /** Only one connection attempt runs at a time. */
   private isKnocking = false
   private saidLoopback = false
-  /** The seeds that led back to this agent when they were last looked at; at most those that are tried. */
+  /** Seeds that routed back to this agent when last checked. Bounded by the unresponsive seeds. */
   private readonly ownSeeds = new Set<Address>()
-  /** The last seed that did not answer, by the finding that names it: at most one a code. */
+  /** The unresponsive seed that each active finding is about. Bounded: one per code. */
   private readonly mute = new Map<FindingCode, Address>()
 
   constructor(parts: Parts) {
     this.parts = parts
   }
 
-  /** The seeds as resolved: from loopback no other host is reached. */
+  /** Reports resolved seeds on other hosts, which an agent bound to loopback cannot reach. */
   seeds(addresses: readonly Address[]): void {
     const { address, findings, say } = this.parts
     const elsewhere = addresses.find((seed) => this.isOutOfReach(seed))
@@ -96,12 +102,15 @@ export class Reach implements Acquaintance {
     this.saidLoopback = true
   }
 
-  /** A seed gives no answer by UDP: it may be starting, or its port is closed for UDP alone. */
+  /**
+   * Diagnoses a seed that does not respond to UDP. It may just be starting, or only UDP may be
+   * blocked.
+   */
   async silent(seed: Address): Promise<void> {
     const { address, isRefusedBy, leadsBack, pause, sendsTo, whoHasKeys } = this.parts
-    // One that was starting may have answered since then, as an agent of another ring.
+    // A seed that was starting may have responded meanwhile, as a member of another ring.
     this.met()
-    // No port is closed there.
+    // Already reported as `bind.loopback`. No firewall is involved.
     if (this.isOutOfReach(seed)) return
     if (!sendsTo(seed)) {
       this.blocked(seed, createFinding('udp.blocked', { seed, reason: 'ipv6-seed', bind: address }))
@@ -117,7 +126,7 @@ export class Reach implements Acquaintance {
     this.ownSeeds.delete(seed)
     if (!isOpen) return
     const keyed = await whoHasKeys(seed)
-    // On a busy host the first question may have had no answer in time.
+    // Check again, because on a busy host the first handshake may have timed out.
     if ((await isRefusedBy(seed)) || !this.isTried(seed)) return
     if (keyed === 'another cluster')
       this.blocked(seed, createFinding('seed.foreign', { seed, canSwitch: false }))
@@ -125,7 +134,7 @@ export class Reach implements Acquaintance {
     else this.blocked(seed, createFinding('udp.blocked', { seed, reason: 'no-udp-reply' }))
   }
 
-  /** The seed is tried on, for a balancer may lead to another agent next time. */
+  /** The seed stays in use, because a load balancer may pick another agent next time. */
   private own(seed: Address): void {
     const silent = { address: seed, leadsTo: 'self' } as const
     const warning = `Seed ${seed} ${describeSilentSeed(silent)}. ${String(fixSilentSeed(silent))}`
@@ -136,7 +145,10 @@ export class Reach implements Acquaintance {
     this.parts.findings.over('udp.blocked')
   }
 
-  /** A newcomer does as the cluster does. Of two members nobody here knows which one does as the others. */
+  /**
+   * A joining node should adopt the cluster's configuration. Between two members, this agent cannot
+   * tell which one is misconfigured.
+   */
   private apart(seed: Address, keyed: Exclude<Keyed, 'another cluster'>): void {
     const isMember = this.parts.isMember()
     // A member without a keyring has no other way to learn that its peers use one.
@@ -154,7 +166,10 @@ export class Reach implements Acquaintance {
     this.parts.say('warn', describeFinding(finding).text)
   }
 
-  /** A seed has answered, or a member is up: it may be the seed that was silent. */
+  /**
+   * Clears the findings about seeds that now respond. Call it when a seed responds or a member
+   * comes up.
+   */
   met(): void {
     for (const seed of this.ownSeeds) if (!this.isTried(seed)) this.ownSeeds.delete(seed)
     for (const [code, seed] of this.mute) {
@@ -165,17 +180,18 @@ export class Reach implements Acquaintance {
   }
 
   /**
-   * A member, or this agent itself, has refuted a suspicion. Where suspicions go on, this agent tries a
-   * connection to the address that the member advertises. All agents may do so at once, so each waits for
-   * a random time before.
+   * Called when a member, or this agent, refutes a suspicion. If that happens repeatedly, tries a
+   * TCP connection to the member's advertised address, after a random delay so that agents do not
+   * all connect at once.
    */
   async refuted(hostId: HostId): Promise<void> {
     const { address, identity, view, evidence, say, now, pause } = this.parts
     if (this.isKnocking || this.knockOf(hostId) !== undefined) return
-    // Asked before the view is made, which is large: most members are suspected once and never again.
+    // Checked before building the expensive view, because most members are suspected only once.
     if (refutationsOf(evidence(hostId), now()) === 0) return
     this.isKnocking = true
-    // A member that stood still has said so by the end of this pause, which explains the suspicion.
+    // The delay also lets a member that had a process pause report it, which would explain the
+    // suspicion.
     await pause(entropy().between(STARTING, 2 * STARTING))
     const place = identity(hostId)?.address ?? address
     const answer = place === address ? 'open' : await answerOf(place)
@@ -190,7 +206,9 @@ export class Reach implements Acquaintance {
     say('warn', describeFinding(finding).text)
   }
 
-  /** The view of gossip, which takes a seed that leads back to this agent for a silent one. */
+  /**
+   * The gossip view, with self-routed seeds marked. Gossip itself sees them only as unresponsive.
+   */
   view(): GossipView {
     const view = this.parts.view()
     const seeds = view.seeds.map((seed): SeedView =>
@@ -203,7 +221,7 @@ export class Reach implements Acquaintance {
     return this.parts.evidence(hostId)
   }
 
-  /** What became of the last connection that was tried to where a member says it is. */
+  /** The result of the last connection attempt to the member's advertised address, if recent. */
   knock(hostId: HostId): Knock | undefined {
     return this.knockOf(hostId)?.answer
   }
@@ -213,12 +231,11 @@ export class Reach implements Acquaintance {
     return last !== undefined && this.parts.now() - last.time < LASTING ? last : undefined
   }
 
-  /** Whether a seed is on another host, which no packet from loopback reaches. */
   private isOutOfReach(seed: Address): boolean {
     return isLoopback(hostOf(this.parts.address)) && !isLoopback(hostOf(seed))
   }
 
-  /** Whether the last ping to a seed went unanswered. */
+  /** Whether the last ping to the seed got no response. */
   private isTried(seed: Address): boolean {
     const known = this.parts.seeds().find(({ address }) => address === seed)
     return known?.state === 'trying' && known.tries !== 0
@@ -229,7 +246,7 @@ function hostOf(address: Address): string {
   return splitAddress(address)?.host ?? ''
 }
 
-/** Asked twice before it counts as closed: this agent may have stood still itself. */
+/** Retries once on failure, which a pause of this process may have caused. */
 async function answerOf(address: Address): Promise<Knock> {
   const first = await knockAt(address)
   return first === 'open' ? first : knockAt(address)

@@ -1,4 +1,4 @@
-/** Whether an agent does its work, and if not, why: one sentence for each thing that is missing. */
+/** Computes whether an agent is ready and, if not, the reasons. */
 import { describeSilentSeed } from '../../cluster/reports/findings/ring-findings.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
@@ -21,11 +21,14 @@ export interface Circumstances {
   readonly seeds: readonly Named[]
   /** Whether a peer was ever up. An agent that has joined once stays ready, even if it is alone later. */
   readonly joined: boolean
-  /** Why the ring bans this node, which then owns nothing and never will; undefined if it does not. */
+  /** If the ring has banned this node, the reason. A banned node can never own ranges again. */
   readonly banned: string | undefined
 }
 
-/** Of an agent that does its work, but whose vote on locks others still lack: they may lose another one only after that. */
+/**
+ * The agent works, but does not vote on locks yet. Stopping another voter now could cost the
+ * quorum.
+ */
 export const QUIET: Readiness = {
   ready: false,
   reasons: [
@@ -64,7 +67,10 @@ function reasonsOf({ stopping, view, seeds, joined, banned }: Circumstances): re
   return joined ? [] : seeds.flatMap((seed) => reasonsOfSeed(seed, view))
 }
 
-/** Why a seed has not led this agent to a peer. A seed with neither addresses nor a problem is this agent itself. */
+/**
+ * Explains why a seed has not led to a peer. A seed with neither addresses nor a problem is this
+ * agent itself.
+ */
 function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): readonly Reason[] {
   if (problem !== undefined && addresses.length === 0) {
     return [{ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}; retrying.` }]

@@ -1,18 +1,18 @@
 /**
- * How often this process stood still: a busy or paused host, a long collection, a swap. The others
- * suspect it meanwhile and cannot know why, so it tells them, as a finding about itself.
+ * Reports frequent process pauses, as caused by an overloaded host, garbage collection or swapping.
+ * Peers suspect a paused node without knowing why, so it publishes a finding about itself.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import type { Findings } from './own-findings.js'
 
-/** Shorter stalls do not count: other nodes hardly notice them. */
+/** Peers hardly notice shorter pauses. */
 const LONG: Millis = 1000
-/** Older stalls are forgotten. */
+/** Only pauses within this window count. */
 const LATELY: Millis = 300_000
-/** Stalls within LATELY that make a finding: one or two happen to every machine. */
+/** One or two pauses per window happen on any machine. */
 const TIMES = 3
-/** Between two updates of the finding: gossip carries each of them to all agents. */
+/** Limits updates of the finding, because each is gossiped to all agents. */
 const PERIOD: Millis = 60_000
 
 interface Stall {
@@ -21,9 +21,9 @@ interface Stall {
 }
 
 export function stallsTold(findings: Findings, now: () => Millis) {
-  /** At most LATELY / LONG, for each is longer than LONG and none older than LATELY is kept. */
+  /** Bounded by `LATELY` divided by `LONG`. */
   let lately: readonly Stall[] = []
-  /** Runs while there is a finding. */
+  /** Set while the finding is active. */
   let timer: NodeJS.Timeout | undefined
   const recent = (): readonly Stall[] => lately.filter(({ at }) => at > now() - LATELY)
 

@@ -1,16 +1,18 @@
-/** Notices that the host's wall clock was set, or has drifted from the monotonic one. */
+/** Detects when the wall clock is set, or drifts from the monotonic clock. */
 import type { Millis } from '../../base/machine.js'
 import { bothClocks } from '../system/clock.js'
 
-/** Between two looks. */
 const LOOK: Millis = 1000
-/** Smaller differences are left alone: a clock that NTP slews would else be told anew at every look. */
+/** Smaller changes are ignored, or a clock that NTP slews would be reported at every check. */
 const STEP: Millis = 20
 
-/** @param onSet is given what the clock shows now, in epoch milliseconds @returns ends the watch */
+/**
+ * @param onSet receives the new wall time, in epoch milliseconds
+ * @returns a function that stops watching
+ */
 export function watchWall(onSet: (wall: number) => void): () => void {
   const aheadIn = ({ wall, now }: ReturnType<typeof bothClocks>): Millis => wall - now
-  /** What the wall clock was ahead of the monotonic one when its time was last told. */
+  /** The wall clock's offset from the monotonic clock at the last report. */
   let ahead = aheadIn(bothClocks())
   const timer = setInterval(() => {
     const clocks = bothClocks()

@@ -1,7 +1,8 @@
 /**
- * An agent that is to found a ring by itself, and has none yet, may be the first host of a cluster that lost its disk:
- * `new` from the first day still stands in its settings. A second ring beside the one that lives would grant each lock
- * once more. So it looks for two signs of that one before.
+ * Prevents bootstrapping a second ring. An agent with `new` and no ring may be the first host of an
+ * existing cluster that lost its disk and kept its original settings. A second ring would grant
+ * every lock twice. So the agent first looks for two signs of a cluster: traffic from ring members,
+ * and old data directories.
  */
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
@@ -25,17 +26,22 @@ import type { Shield } from '../net/shield.js'
 import type { Wires } from '../net/wires.js'
 import { isUnplaced } from './neighbours.js'
 
-/** A whole cluster calls a member that is down four times a second (`reconnectPace`). */
+/**
+ * Enough to receive several probes: a cluster contacts a down member four times per second
+ * (`reconnectPace`).
+ */
 const LISTENING: Millis = 1500
-/** Most folders beside the data directory that are looked at. */
+/** Limit on the sibling directories that are checked for old data. */
 const FOLDERS = 1000
 
 const STILL_CALLED = msg`Agents with this address in ${setting('seeds')} or ${setting('join')} will
   keep contacting it: restart them without it, or give this agent another port`
 
 /**
- * @param shield undefined where the agent has no keys
- * @param warn is told of an old data directory that does not say whether its node had others beside it
+ * Throws if there is evidence that this host already belongs to a cluster.
+ *
+ * @param shield undefined if the agent has no keyring
+ * @param warn called for an old data directory that does not record whether its node had peers
  * @throws {OperatorError} new.replace, new.again
  */
 export async function checkFounder(
@@ -54,17 +60,18 @@ export async function checkFounder(
         ${setting('replace', replace)} to replace.`,
       [join],
     )
-  // Nobody knows an agent by a port that it was just given.
+  // No peer can know a randomly assigned port.
   const isKnown = hostAndPort(bind)[1] !== 0
   const formers = (await formersBeside(configuration)).filter(isAt(cluster, address))
   const [member, called] = await Promise.all([
     answering(formers, address),
     isKnown ? caller(wires, new ClusterIdentity(cluster), shield) : undefined,
   ])
-  // The last words of a member that was killed come from a port at which nobody listens.
+  // The lock release that is sent for a killed member comes from a port with no listener.
   const isThere = called !== undefined && (await knockAt(called)) === 'open'
   const shown = member?.address ?? (isThere ? called : undefined)
-  // Others have all that a node had which left, and a node without others has nobody who could found the same ring.
+  // Ignore directories of nodes that left, whose data was handed over, and of sole members, which
+  // leave no ring behind.
   const [former] = formers
     .filter(({ path, witness }) => witness.others?.length !== 0 && !hasLeft(path))
     .toSorted((a, b) => b.witness.generation - a.witness.generation)
@@ -88,7 +95,8 @@ export async function checkFounder(
     const steps = backTo(former, configuration)
     if (former.witness.others !== undefined)
       throw again(`its old data directory ${former.path} shows`, steps)
-    // Releases that did not write down the others founded a ring beside such a directory.
+    // Only warn: older versions recorded no peers and allowed bootstrapping beside such a
+    // directory.
     warn(
       msg`${former.path} is an old data directory of this host: ${setting('new')} bootstraps a
         separate ring`,
@@ -102,7 +110,9 @@ export async function checkFounder(
     ])
 }
 
-/** The ways back to a cluster of which nobody answers: what costs nothing comes first. */
+/**
+ * Advice for a host whose old cluster does not respond. The option that loses no data comes first.
+ */
 function backTo({ path, witness }: Former, configuration: Configuration): readonly AdvisedStep[] {
   const { others = [], ownKeys = false } = witness
   const keyring = ownKeys ? ownKeyring(configuration.dataDir) : configuration.keyring
@@ -117,7 +127,10 @@ function backTo({ path, witness }: Former, configuration: Configuration): readon
   ).steps
 }
 
-/** Whoever speaks to this address as a member of a ring, or with a key that this agent does not have. */
+/**
+ * Listens briefly, and returns the address of the first sender that is a ring member or uses an
+ * unknown key.
+ */
 function caller(
   wires: Wires,
   clusterIdentity: ClusterIdentity,
@@ -144,10 +157,10 @@ function caller(
 }
 
 /**
- * Why an agent that was told of no other is not to found a ring, though its data directory is new.
+ * Creates the finding for an agent without seeds whose data directory is new, although its host
+ * belongs to a ring.
  *
- * @param member of the ring to which its host belongs
- * @param configuration what the agent was told
+ * @param member a live member of that ring
  */
 export function belongsTo(
   { address, cluster, hasOwnKeys }: Member,
@@ -155,7 +168,7 @@ export function belongsTo(
 ): Finding {
   const kept = hasOwnKeys ? ownKeyring(dataDir) : keyring
   const told = [{ ...given, dataDir, keyring: kept }, { others: [address] }] as const
-  // The new directory belongs to a cluster of the usual name by now.
+  // By now the new directory is tied to the default cluster name, so it must be replaced too.
   const steps =
     cluster === given.cluster ? [comeBack(...told)] : ['Stop this agent', ...startAnew(...told)]
   return createFinding('node.outside', { reason: 'empty-data-directory', member: address }, steps)
@@ -164,11 +177,14 @@ export function belongsTo(
 interface Member {
   readonly address: Address
   readonly cluster: string
-  /** The former agent of this host had the key of the cluster in its data directory. */
+  /** This host's previous agent kept the cluster key in its data directory. */
   readonly hasOwnKeys: boolean
 }
 
-/** A data directory beside that of this agent: perhaps that of the last node of this host, moved away. */
+/**
+ * A data directory near this agent's, possibly that of this host's previous node after it was moved
+ * aside.
+ */
 interface Former {
   readonly path: string
   readonly witness: Witness
@@ -178,7 +194,7 @@ function isAt(cluster: string, address: Address): (former: Former) => boolean {
   return ({ witness }) => witness.cluster === cluster && witness.address === address
 }
 
-/** What an agent that keeps nothing finds in its own directory is of a former node too. */
+/** For an ephemeral agent, any state in its own data directory also belongs to a previous node. */
 async function formersBeside({ dataDir, ephemeral }: Configuration): Promise<readonly Former[]> {
   const own = resolve(dataDir)
   const parent = dirname(own)
@@ -187,7 +203,7 @@ async function formersBeside({ dataDir, ephemeral }: Configuration): Promise<rea
     return names.slice(0, FOLDERS).map((name) => join(folder, name))
   }
   const beside = (await pathsIn(parent)).filter((path) => ephemeral || path !== own)
-  // What a mounted disk held is moved into a folder of it (`startAnew`).
+  // The contents of a mounted directory are moved into a subdirectory (see `startAnew`).
   const paths = [...beside, ...(await pathsIn(own, AWAY))]
   const found = await Promise.all(
     paths.map(async (path) => ({ path, witness: await readWitness(path) })),
@@ -195,7 +211,10 @@ async function formersBeside({ dataDir, ephemeral }: Configuration): Promise<rea
   return found.flatMap(({ path, witness }) => (witness === undefined ? [] : [{ path, witness }]))
 }
 
-/** A member that answers, of the ring to which the last node at this address belonged: by its data directory, moved away. */
+/**
+ * Finds a live member of the ring that this host's previous node belonged to, from that node's old
+ * data directory.
+ */
 export async function memberBeside(
   configuration: Configuration,
   address: Address,
@@ -214,15 +233,16 @@ export async function memberBeside(
 }
 
 /**
- * A host that came by a code needs no flags: its address and the name of its cluster follow from its data directory.
- * Without that the same command gives an agent on loopback, while nobody is at the former address any more.
+ * A host that joined by token gets its address and cluster name from its data directory. Without
+ * the directory, the same command binds to loopback, so match by an old address that is on this
+ * host and now unused.
  */
 async function wasPlacedByKey({ witness: { ownKeys, address } }: Former): Promise<boolean> {
   if (ownKeys !== true || address === undefined) return false
   return isHere(hostAndPort(address)[0]) && (await knockAt(address)) !== 'open'
 }
 
-/** @param own the address of this agent, which may have the port of a former member, and would answer for that */
+/** @param own this agent's address, which is skipped because it may reuse a former member's port */
 async function answering(formers: readonly Former[], own: Address): Promise<Member | undefined> {
   const others = formers.flatMap(({ witness }) =>
     (witness.others ?? [])

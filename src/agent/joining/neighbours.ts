@@ -1,7 +1,7 @@
 /**
- * Lets several agents run on one machine without any settings. Each one after the first takes the next free ports and
- * another data directory, and finds the others through small files in the home folder of its user. Agents of other hosts
- * or users are never contacted.
+ * Lets several agents run on one machine without configuration. Each further agent takes the next
+ * free ports and another data directory, and finds the others through registration files in the
+ * user's home directory. Agents of other hosts or users are never contacted.
  */
 import { realpathSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
@@ -19,17 +19,23 @@ import { isGiven } from '../configuration/origins.js'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * The most such agents on one machine. Their ports begin at 7946 and those of their APIs at 7980, which is 34 higher. It
- * also limits the data directories that are tried, and the files that are read.
+ * Gossip ports start at 7946 and API ports at 7980, which leaves room for 34 agents. Also limits
+ * the data directories tried and the files read.
  */
 const MOST = 34
-/** The time after which a locked directory is tried once more, because an agent that is being restarted frees its own. */
+/**
+ * A locked directory is retried once after this delay, because a restarting agent may be about to
+ * release it.
+ */
 const GRACE: Millis = 1000
 
-/** Within this time the file of another agent, which started just before, is written: both must agree on who was first. */
+/**
+ * Time for an agent that started just earlier to write its file, so that both agree on which was
+ * first.
+ */
 const WRITTEN: Millis = 50
 
-/** The content of the file of an agent. */
+/** The contents of an agent's registration file. */
 const Shape = v.object({
   program: v.string(),
   cluster: v.string(),
@@ -41,12 +47,15 @@ const Shape = v.object({
 
 type Neighbour = v.InferOutput<typeof Shape>
 
-/** Whether the agent itself may choose where it listens: no `bind` was given. */
+/** Whether `bind` is unset, so that the agent may choose its port. */
 export function isUnplaced({ origins }: Configuration): boolean {
   return !isGiven(origins, 'bind')
 }
 
-/** Calls `open` with one port after the other until one is free. @param open fails with port.taken otherwise */
+/**
+ * Tries successive ports until one is free.
+ * @param open must fail with `port.taken` if the port is in use
+ */
 export async function atFreePort<T>(port: number, open: (port: number) => Promise<T>): Promise<T> {
   for (let next = port; ; next++) {
     try {
@@ -57,7 +66,7 @@ export async function atFreePort<T>(port: number, open: (port: number) => Promis
   }
 }
 
-/** Starts an agent in ./murmur-data, or in ./murmur-data-2 and so on where others use those before it. */
+/** Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. */
 export async function inFreeDirectory<T>(
   given: Configuration,
   start: (configuration: Configuration) => Promise<T>,
@@ -84,17 +93,20 @@ function isCoded(error: unknown, code: string): boolean {
   return error instanceof OperatorError && error.code === code
 }
 
-/** The other such agents on this machine. */
+/** The other instances of this application on this machine. */
 export interface Neighbourhood {
   /** Their addresses. */
   readonly seeds: readonly Address[]
-  /** Whether this agent has started before all of them. */
+  /** Whether this agent started before all of them. */
   readonly isFirst: boolean
-  /** Deletes the file by which others find this agent. */
+  /** Deletes this agent's registration file. */
   leave(): Promise<void>
 }
 
-/** Writes the file of this agent, and finds the others. Without access to the home folder the agent starts alone. */
+/**
+ * Registers this agent and finds the others. If the home directory is inaccessible, the agent
+ * starts alone.
+ */
 export async function meetNeighbours(cluster: string, address: Address): Promise<Neighbourhood> {
   const folder = join(homedir(), '.murmur', 'neighbours')
   const file = `${splitAddress(address)?.port ?? 0}.json`
@@ -124,7 +136,10 @@ function isOlder(a: Neighbour, b: Neighbour): boolean {
   return a.since < b.since || (a.since === b.since && a.address < b.address)
 }
 
-/** Reads the file of an agent. If that agent has ended, it deletes the file and returns undefined. */
+/**
+ * Reads a registration file. If it is invalid or its agent has exited, deletes it and returns
+ * undefined.
+ */
 async function neighbourIn(folder: string, name: string): Promise<Neighbour | undefined> {
   const path = join(folder, name)
   const text = await readFile(path, 'utf8').catch(() => '')
@@ -135,8 +150,8 @@ async function neighbourIn(folder: string, name: string): Promise<Neighbour | un
 }
 
 /**
- * Whether an agent runs, and listens on loopback only. The system gives the number of an ended process to others, in
- * containers mostly the same one: so somebody must also listen at its address.
+ * Whether the agent is running and bound to loopback. PIDs are reused, especially in containers, so
+ * its port must accept connections too.
  */
 async function isAlive({ address, pid }: Neighbour): Promise<boolean> {
   if (!isLoopback(splitAddress(address)?.host ?? '')) return false
@@ -148,7 +163,7 @@ async function isAlive({ address, pid }: Neighbour): Promise<boolean> {
   return (await knockAt(address)) === 'open'
 }
 
-/** The main script of this process. Two processes with the same one are of the same program. */
+/** Processes with the same main script count as the same application. */
 function programHere(): string {
   const path = process.argv[1] ?? ''
   try {

@@ -1,6 +1,6 @@
 /**
- * A node that was turned away by the ring, or whose wish to join lapsed, does not join by itself. Only this
- * node knows why, so it publishes that for the doctor of every agent.
+ * A node whose join request was rejected or withdrawn does not retry by itself. Only that node
+ * knows the reason, so it publishes a finding for the doctor on every agent.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
 import { command, msg, setting } from '../../base/message.js'
@@ -28,7 +28,7 @@ export function reportRejection(
     case 'ring.withdrawn': {
       if (event.wish !== 'join' && event.wish !== 'replace') return
       const held = record()
-      // `node.banned` tells of a node that can never join again.
+      // A banned node is reported as `node.banned` instead.
       if (isMember(held, hostId) || (held && bannedIn(held, hostId) !== undefined)) return
       const isTakenBack = event.kind === 'ring.withdrawn' && event.wish === 'join'
       const steps = event.steps ?? [isTakenBack ? TAKEN_BACK : REFUSED]

@@ -1,7 +1,7 @@
 /**
- * How an agent comes to its cluster by `--new` or `--join`. A code has the addresses, the name and the key of the cluster,
- * and the agent keeps them in its data directory. So it needs the code only until it has joined; afterwards `murmur
- * agent` is enough.
+ * Implements `--new` and `--join`. A join token holds the cluster's addresses, name and key, which
+ * the agent stores in its data directory. The token is needed only for the first join, after which
+ * plain `murmur agent` is enough.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
@@ -20,33 +20,43 @@ import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/open-api.js'
 import { isGiven } from '../configuration/origins.js'
 
-/** Where an agent with a key listens by default. It can be open to all hosts, because it refuses those without the key. */
+/**
+ * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
+ * the key is rejected.
+ */
 const EVERYWHERE = '0.0.0.0:7946'
-/** How much of a file is read as a code, in characters. No code is as long. */
+/** Longer than any join token. */
 const CODE_BYTES = 4096
 
-/** The code among the sentences that `murmur cluster code` writes around it. */
+/** Finds the token in the surrounding text that `murmur cluster join-token` prints. */
 const CODE = /\bmurmur1-[\w-]+/
 
-/** The settings that follow from `new` or `join`, and the code that was given, if any. */
+/** The configuration derived from `new` or `join`, and the join token if there is one. */
 export interface WayIn {
   readonly configuration: Configuration
   readonly code: JoinCode | undefined
 }
 
-/** The start of an agent, which is told what became of its keys. */
+/** Reports keyring changes to the agent's startup sequence. */
 interface Start {
   readonly warn: (text: MessageText) => void
-  /** The keyring was made for this start: if that fails, a later one without `new` would encrypt with a key of nobody. */
+  /**
+   * Lets a failed start delete the new keyring. Otherwise a later start without `new` would encrypt
+   * with a key that no peer has.
+   */
   readonly made: (file: string) => void
 }
 
-/** Whether `new`, `join` or the keyring of an earlier start says how the agent comes to its cluster. */
+/** Whether `new` or `join` is set, or an earlier start left a managed keyring. */
 export function hasWayIn({ new: isFirst, join: code, keyring, dataDir }: Configuration): boolean {
   return isFirst || code !== '' || (keyring === '' && existsSync(ownKeyring(dataDir)))
 }
 
-/** Derives the other settings from `new` or `join`. @throws {OperatorError} new.join, join.unreadable, join.cluster */
+/**
+ * Derives the other settings from `new` or `join`.
+ *
+ * @throws {OperatorError} new.join, join.unreadable, join.cluster
+ */
 export async function wayInOf(given: Configuration): Promise<WayIn> {
   const { new: isFirst, join: text, dataDir, origins } = given
   const code = text === '' ? undefined : await codeIn(text)
@@ -67,8 +77,9 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
   const witness = await readWitness(dataDir)
   const kept = isGiven(origins, 'cluster') ? undefined : witness?.cluster
   const keyring = given.keyring === '' ? ownKeyring(dataDir) : given.keyring
-  // A member without keys gets none by `new`, see `keepKey`: other hosts are not let in that did not reach it before.
-  const hasRing = witness?.hasRing ?? witness?.format === WITNESS_FORMAT // Only a ring raises the format.
+  // `new` gives an existing keyless member no key (see `keepKey`), so it must not expose that
+  // member beyond loopback.
+  const hasRing = witness?.hasRing ?? witness?.format === WITNESS_FORMAT // Only joining a ring upgrades the format.
   const isKeyless = code === undefined && hasRing && !existsSync(keyring)
   const staysHome = isKeyless && !isBeyondLoopback(witness?.address ?? '')
   const configuration = Object.freeze({
@@ -83,10 +94,10 @@ export async function wayInOf(given: Configuration): Promise<WayIn> {
 }
 
 /**
- * Writes the key of the code into the agent's keyring, or a new key for the first agent of a cluster. A keyring that has
- * the key stays as it is, and so does one with a newer key: the cluster has exchanged its key since the code was made.
+ * Writes the join token's key to the keyring, or generates a key for a new cluster. A keyring is
+ * left unchanged if it already has the key, or a newer one from a later rotation.
  *
- * @returns the configuration, without a keyring if the node belongs to a ring that has none
+ * @returns the configuration, without a keyring if the node belongs to an unencrypted ring
  * @throws {OperatorError} join.other, join.early, ephemeral.directory
  */
 export async function keepKey(
@@ -97,7 +108,7 @@ export async function keepKey(
   const { keyring: file, new: isFirst } = configuration
   const { record } = restoredRing
   const isMember = record !== null
-  // One that keeps nothing has no data directory, and yet its key needs a place.
+  // An ephemeral agent has no data directory yet, but needs one for its key.
   if (configuration.ephemeral && file === ownKeyring(configuration.dataDir))
     await mkdir(configuration.dataDir, { recursive: true, mode: PRIVATE_DIRECTORY })
   if (code !== undefined) {
@@ -108,11 +119,11 @@ export async function keepKey(
   const isOwn = file === ownKeyring(configuration.dataDir)
   const wasOwn = isOwn && witness?.ownKeys === true
   const isLostAlone = wasOwn && witness.others?.length === 0
-  // The other members of the ring would not understand this agent any more.
+  // Do not generate a key for an existing member: its peers could no longer decrypt its traffic.
   if (isMember && !isLostAlone) {
-    // Opening it fails as for any file that may be there at the next start.
+    // Keep the path, so that opening it fails with the usual error for a missing keyring.
     if (!isOwn && needsKeys(configuration.encryption)) return configuration
-    // `checkKeys` tells of keys that were in the data directory.
+    // `checkKeys` reports a lost managed keyring.
     if (!wasOwn && configuration.encryption === 'auto') warn(unencrypted(file))
     return Object.freeze({ ...configuration, keyring: '' })
   }
@@ -126,7 +137,11 @@ export async function keepKey(
   return configuration
 }
 
-/** An agent that keeps nothing does not open its data directory, so a node may live there. @throws {OperatorError} ephemeral.directory */
+/**
+ * An ephemeral agent does not lock its data directory, so check that no other node owns it.
+ *
+ * @throws {OperatorError} ephemeral.directory
+ */
 async function checkOwner({ ephemeral, keyring, dataDir }: Configuration): Promise<void> {
   if (!ephemeral || keyring !== ownKeyring(dataDir)) return
   if ((await readWitness(dataDir)) === undefined) return
@@ -146,7 +161,8 @@ function unencrypted(file: string): string {
 }
 
 /**
- * A member without its keys would hear nobody, and take all others for dead. One without others goes on, open to all.
+ * Stops a member that has lost its keyring, because it would consider all peers dead. A sole member
+ * may continue unencrypted.
  *
  * @throws {OperatorError} keyring.missing
  */
@@ -173,7 +189,10 @@ export function checkKeys(
   )
 }
 
-/** @param own the id of the ring that the node belongs to, null for none @throws {OperatorError} join.other, join.early */
+/**
+ * @param own the ID of this node's ring, or null if it has none
+ * @throws {OperatorError} join.other, join.early
+ */
 async function keepKeyOf(
   { key, ring }: JoinCode,
   configuration: Configuration,
@@ -184,18 +203,19 @@ async function keepKeyOf(
   const held = await heldIn(file)
   const same = held?.keys.find(({ id }) => id === key.id)
   if (same?.bytes.equals(key.bytes)) return
-  // The cluster has exchanged its key since the code was made. The keyring stays, so the code cannot lead elsewhere.
+  // The cluster has rotated its key since the token was issued. The keyring is kept, so the token
+  // cannot lead to another cluster.
   if (same === undefined && held?.keys.some(({ id }) => id > key.id)) {
-    // Without a ring nothing shows whose key that is.
+    // Without a ring, there is no way to tell which cluster the newer key belongs to.
     if (own === null)
       warn(
         msg`The keyring ${file} has a newer key than the join token and was left unchanged. If it belongs to another cluster, ${withoutKeyring(configuration)}.`,
       )
     return
   }
-  // Two clusters count their keys alike, so another id does not make a key a later one of the same cluster.
+  // All clusters number their keys from 1, so compare ring IDs instead of key IDs.
   const isOther = ring !== undefined && own?.startsWith(ring) === false
-  // A member that has lost its keyring gets the key again by a code of its own ring.
+  // A member that lost its keyring may restore the key only from a token that names its ring.
   if (own !== null && held === undefined && ring === undefined)
     throw new OperatorError(
       'join.early',
@@ -211,7 +231,7 @@ async function keepKeyOf(
         separate ${setting('dataDir')}.`,
     )
   await checkOwner(configuration)
-  // The file of an operator may have the only copy of its keys.
+  // Back up an operator's file, which may hold the only copy of its keys.
   if (held !== undefined && same !== undefined && file !== ownKeyring(dataDir)) {
     const kept = `${file}.${same.mark}`
     await writeKeyring(kept, held)
@@ -219,7 +239,7 @@ async function keepKeyOf(
       `The keyring ${file} belonged to a different cluster than the join token. It now holds the key from the token; its previous keys are in ${kept}.`,
     )
   }
-  // Another key under the same id is that of another cluster, and so are the keys beside it.
+  // A different key with the same ID means that the whole keyring is from another cluster.
   const others = same === undefined ? (held?.keys ?? []) : []
   if (others.length >= MOST_KEYS)
     throw new OperatorError(
@@ -230,7 +250,10 @@ async function keepKeyOf(
   await writeKeyring(file, { keys: [key, ...others], mode: held?.mode })
 }
 
-/** Only a keyring in a data directory that this agent holds is surely of no use to others. */
+/**
+ * Suggests deletion only for a keyring in this agent's locked data directory, because others may
+ * use any other file.
+ */
 function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): MessageText {
   if (keyring !== ownKeyring(dataDir)) return msg`give this agent another ${setting('keyring')}`
   return ephemeral
@@ -238,7 +261,7 @@ function withoutKeyring({ keyring, dataDir, ephemeral }: Configuration): Message
     : 'delete it and restart this agent'
 }
 
-/** Reads a code, or the file that holds one. */
+/** Parses a join token, given directly or as the path of a file. */
 async function codeIn(text: string): Promise<JoinCode> {
   const code = readJoinCode(isCode(text) ? text : await contentOf(text))
   if (code !== undefined) return code
@@ -249,7 +272,7 @@ async function codeIn(text: string): Promise<JoinCode> {
   )
 }
 
-/** Reads the file with a code. The error does not repeat the path, which may be a code that lost its first letter. */
+/** The error omits the path, which may be a secret token with its first character missing. */
 async function contentOf(path: string): Promise<string> {
   try {
     const text = (await readFile(path, 'utf8')).slice(0, CODE_BYTES)

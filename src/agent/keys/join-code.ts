@@ -1,6 +1,6 @@
 /**
- * The code by which a host joins a cluster: some addresses, the cluster's name and its key, in one word.
- * Whoever has it is a full member, so no message repeats a letter of it.
+ * A join token encodes a few addresses, the cluster's name and its key in one string. It grants
+ * full membership, so messages must never echo any part of it.
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import { Reader, Writer } from '../../base/bytes.js'
@@ -10,26 +10,26 @@ import { KEY_BYTES, keyOf, type Key } from './keyring.js'
 
 export interface JoinCode {
   readonly cluster: string
-  /** HOST:PORT of agents to ask first. */
+  /** HOST:PORT of the agents to contact first. */
   readonly seeds: readonly string[]
-  /** The key with which the cluster seals. */
+  /** The cluster's primary key. */
   readonly key: Key
-  /** The first digits of the id of its ring; absent before there is one, and in codes of earlier releases. */
+  /** A prefix of the ring's ID. Absent before bootstrap, and in tokens from older versions. */
   readonly ring?: string | undefined
 }
 
-/** The beginning of every code. Its digit is the version of the format behind it. */
+/** The digit is the format version. */
 const HEAD = 'murmur1-'
-/** Bytes of a checksum that finds letters which were lost in copying. Only the cluster can check the key. */
+/** The checksum detects copy-and-paste errors. Only the cluster can verify the key itself. */
 const CHECK_BYTES = 4
-/** Most bytes of a code before they are written as letters. */
+/** The size limit before base64 encoding. */
 const MOST_BYTES = 1024
-/** Addresses in a code: more make it longer, and one that answers is enough. */
+/** Keeps the token short. One responding seed is enough. */
 const MOST_SEEDS = 3
-/** Digits of the id of a ring that a code has: 64 bits. */
+/** Hexadecimal digits, so 64 bits. */
 const RING_DIGITS = 16
 
-/** Whether a text is meant as a code; anything else is the name of a file that has one. */
+/** Checks only the prefix. Any other value of `join` is treated as a file path. */
 export function isCode(text: string): boolean {
   return text.startsWith(HEAD)
 }
@@ -42,13 +42,13 @@ export function joinCodeText({ cluster, seeds, key, ring }: JoinCode): string {
   out.raw(key.bytes)
   out.u8(named.length)
   for (const seed of named) out.text(seed)
-  // Earlier releases do not read beyond the addresses.
+  // Appended last, because older versions stop reading after the addresses.
   if (ring !== undefined) out.text(ring.slice(0, RING_DIGITS))
   const bytes = out.take()
   return HEAD + Buffer.concat([bytes, checkOf(bytes)]).toString('base64url')
 }
 
-/** Reads a code; undefined where it is not whole. */
+/** Returns undefined if the token is truncated or corrupt. */
 export function readJoinCode(text: string): JoinCode | undefined {
   const word = text.trim()
   if (!isCode(word) || word.length > 2 * MOST_BYTES) return undefined
@@ -64,7 +64,10 @@ export function readJoinCode(text: string): JoinCode | undefined {
   return from.failed || id === 0 ? undefined : { cluster, seeds, key: keyOf(id, key), ring }
 }
 
-/** The line for further hosts, for whoever may see the key. @param flags without which the ring refuses them, such as --kv */
+/**
+ * Formats the command that adds a host. The output contains the secret token.
+ * @param flags further flags that the ring requires, such as --kv
+ */
 export function inviting(code: string, flags: readonly string[] = []): string[] {
   const { cluster = '', seeds: [seed = ''] = [] } = readJoinCode(code) ?? {}
   const isNear = isLoopback(splitAddress(seed)?.host ?? '')

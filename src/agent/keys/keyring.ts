@@ -1,22 +1,22 @@
 /**
- * The text of a keyring. Each key has a line: its id, and 32 random bytes in hexadecimal. The first key encrypts, and all
- * of them decrypt. A line `encryption MODE` may say what agents do with the keys. Errors never repeat a key, because they
- * may be written to a log.
+ * The keyring format. Each key is a line with its ID and 32 random bytes in hexadecimal. The first
+ * key encrypts, and all keys decrypt. An optional line `encryption MODE` sets the mode. Errors
+ * never include a key, because they may be logged.
  */
 import { hkdfSync, randomBytes } from 'node:crypto'
 import { LAST_KEY_ID } from '../../cluster/reports/encryption-fact.js'
 
-/** What agents do with their keys; in the order in which a running cluster goes through them. */
+/** In the order in which a running cluster moves through them to enable encryption. */
 export const MODES = ['off', 'accept', 'prefer', 'require'] as const
 export type Mode = (typeof MODES)[number]
 
 export interface Key {
-  /** 1 to 255: a byte of each datagram names its key. */
+  /** 1 to 255, because each datagram names its key in one byte. */
   readonly id: number
   readonly bytes: Buffer
   /**
-   * Four hexadecimal digits that are derived from the key and do not give it away. By these two agents see whether they
-   * have the same key under one id.
+   * Four hexadecimal digits derived from the key without revealing it. They let two agents check
+   * that they have the same key under an ID.
    */
   readonly mark: string
 }
@@ -24,15 +24,15 @@ export interface Key {
 export interface Keyring {
   /** The first one encrypts. */
   readonly keys: readonly [Key, ...Key[]]
-  /** undefined where the file leaves it to `--encryption`. */
+  /** Undefined if the file leaves the mode to `--encryption`. */
   readonly mode: Mode | undefined
 }
 
 export const KEY_BYTES = 32
-/** Most keys of one keyring: a rotation needs two. */
+/** Generous: a rotation needs only two keys. */
 export const MOST_KEYS = 16
 
-/** @throws {TypeError} naming the line that is wrong */
+/** @throws {TypeError} naming the invalid line */
 export function readKeyring(text: string): Keyring {
   const keys: Key[] = []
   let mode: Mode | undefined
@@ -58,8 +58,8 @@ export function readKeyring(text: string): Keyring {
 }
 
 /**
- * A new random key under the next id, so the newest key has the highest id. A node that returns with an old keyring then
- * lacks this id, and does not have another key under it.
+ * Generates a random key with the next ID, so the newest key has the highest ID. A node with an
+ * outdated keyring then lacks that ID instead of having a different key under it.
  */
 export function newKey(taken: readonly number[]): Key {
   if (taken.length >= MOST_KEYS) throw new TypeError(`the keyring is full (${taken.length} keys)`)
@@ -71,7 +71,7 @@ export function newKey(taken: readonly number[]): Key {
   return keyOf(next, randomBytes(KEY_BYTES))
 }
 
-/** How nodes name a key to each other without telling it: `ID:MARK`. */
+/** Returns `ID:FINGERPRINT`, which identifies a key to peers without revealing it. */
 export function keyLabel({ id, mark }: Key): string {
   return `${id}:${mark}`
 }
@@ -80,12 +80,15 @@ export function keyLine({ id, bytes }: Key): string {
   return `${id} ${bytes.toString('hex')}`
 }
 
-/** Derives a key for one purpose from another key. Whoever learns the derived key learns nothing of the others. */
+/**
+ * Derives a subkey for one purpose with HKDF. It reveals nothing about the root key or other
+ * subkeys.
+ */
 export function derived(key: Buffer, purpose: string, salt: Uint8Array = new Uint8Array()): Buffer {
   return Buffer.from(hkdfSync('sha256', key, salt, purpose, KEY_BYTES))
 }
 
-/** @param bytes 32 of them */
+/** @param bytes the 32 bytes of the key */
 export function keyOf(id: number, bytes: Buffer): Key {
   return { id, bytes, mark: derived(bytes, 'murmur mark 1').toString('hex', 0, 2) }
 }
@@ -94,7 +97,7 @@ function isMode(word: string | undefined): word is Mode {
   return MODES.some((mode) => mode === word)
 }
 
-/** The key in a line, or what is wrong with the line. */
+/** Returns the key, or an error message. */
 function keyIn(
   [id = '', key = '', ...more]: readonly string[],
   others: readonly Key[],

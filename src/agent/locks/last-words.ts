@@ -1,17 +1,19 @@
 /**
- * Frees the locks of this agent as soon as its process is dead, however it died. The voters cannot know that: to them a
- * dead process, a paused one and a cut cable look alike, so they wait for `lockTtl`. The system of this host knows. A
- * shell waits for the end of a pipe that only this process holds, and until this process is gone. Then it sends what this agent
- * has written for that moment. A shell takes 1 MB, and a Node 40 MB.
+ * Releases this agent's locks as soon as its process dies, whatever the cause. The voters cannot
+ * distinguish a dead process from a paused or partitioned one, so they wait for `lockTtl`; the
+ * local operating system can. A helper shell waits until a pipe held only by this process closes
+ * and the process is gone, then sends datagrams that the agent prepared in advance. The helper is a
+ * shell because that needs 1 MB, against 40 MB for Node.
  *
- * Where the shell dies too, as in a container whose first process is the agent, the voters wait. So they do where clients
- * of the API may have locks: their work goes on for as long as a busy machine takes to tell them, and to end it.
+ * The voters still wait for the TTL if the helper dies too, as in a container whose first process
+ * is the agent. They also wait if API clients may hold locks, because those clients keep working
+ * until they are notified and have stopped, which can take long on a busy machine.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import { basename } from 'node:path'
 
-/** A datagram for another process to send. */
+/** A datagram that the helper process sends after the agent has exited. */
 export interface SealedWord {
   readonly host: string
   readonly port: number
@@ -19,9 +21,11 @@ export interface SealedWord {
 }
 
 /**
- * Keeps the last whole line, until this process is gone: its pipes are closed a moment before that, and may be closed without
- * it. Supervisors send signals to all that a dead process leaves behind. A Node needs half a second to start on a busy host, and
- * bash nothing, but not every host has bash, or `/proc`.
+ * Remembers the last complete input line, then waits until the agent is gone: its pipes close
+ * slightly before it exits, and can also close while it is alive. Signals are ignored because
+ * supervisors send them to every process that a dead agent leaves behind. The datagrams are sent
+ * with bash, which starts instantly. Node, which needs half a second on a busy host, is the
+ * fallback if bash or `/proc` is missing.
  */
 const WAIT = `
 trap '' HUP INT TERM
@@ -37,7 +41,7 @@ shift
 [ "$parent" ] && bash -c "$say" murmur $words || exec "$@" $PPID "$words"
 `
 
-/** Each datagram is sent three times, for some may be lost. */
+/** Sends each datagram three times, because some may be lost. */
 const SAY_BY_BASH = `
 for pause in 0.05 0.2 0; do
   for ((i = 1; i < $#; i += 3)); do
@@ -47,7 +51,7 @@ for pause in 0.05 0.2 0; do
 done
 `
 
-/** The same for any host: it looks itself whether the process is gone. */
+/** Portable fallback for `SAY_BY_BASH`. It checks for itself that the agent is gone. */
 const SAY = `
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined)
 const { createSocket } = require('node:dgram')
@@ -77,22 +81,26 @@ export class LastWords {
   private shell: ChildProcess | undefined
   private isOver = false
 
-  /** @param words what frees the locks of this agent */
+  /** @param words creates the datagrams that release this agent's locks */
   constructor(words: () => readonly SealedWord[]) {
     this.words = words
   }
 
-  /** A lock is granted to this program. */
+  /** Starts the helper when the application is first granted a lock. */
   granted(): void {
     if (this.isOver || this.shell !== undefined) return
     this.shell = begun()
     this.renew()
   }
 
-  /** Voters, their addresses or the keys may have changed. */
+  /**
+   * Passes fresh datagrams to the helper. Call it when the voters, their addresses or the
+   * encryption keys may have changed.
+   */
   renew(): void {
     const pipe = this.shell?.stdin
-    // A shell that does not get to read has enough: what is old frees nothing that it should not.
+    // Skip the update if the helper is not reading. Outdated datagrams never release a lock
+    // wrongly.
     if (!pipe || pipe.writableNeedDrain) return
     const letters = this.words().map(
       ({ host, port, bytes }) => `${host} ${port} ${Buffer.from(bytes).toString('base64')}`,
@@ -100,7 +108,10 @@ export class LastWords {
     if (letters.length > 0) pipe.write(`${letters.join(' ')}\n`)
   }
 
-  /** Nothing is said any more: this agent ends its session itself, or clients may have locks under it. */
+  /**
+   * Stops the helper for good, because the agent is ending its session itself or API clients may
+   * hold locks in that session.
+   */
   end(): void {
     this.isOver = true
     this.shell?.kill('SIGKILL')
@@ -109,12 +120,13 @@ export class LastWords {
 
 function begun(): ChildProcess | undefined {
   const { execPath, pid, env } = process
-  // The first process of a container takes all others with it. A program that brings its own Node would be started again.
+  // If PID 1 of a container exits, the helper is killed too. If the executable is an application
+  // with a bundled Node, the fallback would start that application again.
   if (pid === 1 || !/^node(js)?$/.test(basename(execPath))) return undefined
   try {
     const shell = spawn('/bin/sh', ['-c', WAIT, 'murmur', SAY_BY_BASH, execPath, '-e', SAY], {
       cwd: '/',
-      // Away from the terminal and the process group, whose signals mean this process.
+      // Leave the terminal and the process group, whose signals are meant for the agent.
       detached: true,
       env: { ...env, NODE_OPTIONS: '' },
       stdio: ['pipe', 'ignore', 'ignore'],
@@ -125,7 +137,7 @@ function begun(): ChildProcess | undefined {
     if (shell.stdin instanceof Socket) shell.stdin.unref()
     return shell
   } catch {
-    // A program may be forbidden to start others.
+    // The application may lack permission to spawn processes.
     return undefined
   }
 }

@@ -1,4 +1,4 @@
-/** Leading: a lock that is asked for again and again, and the work that only its holder does. */
+/** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
 import type { Millis } from '../../base/machine.js'
 import { anySignal } from '../../client/any-signal.js'
 import { pause } from '../../client/when-aborted.js'
@@ -8,15 +8,15 @@ import type { Lock, LockOptions, AgentLocks } from './locks.js'
 /** One term of a leader: its fencing token, and the signal that ends it. */
 export type Leadership = Pick<Lock, 'token' | 'signal'>
 
-/** What only one process of all does at a time. */
+/** The work that only the current leader runs. */
 export type LeaderRun = (leadership: Leadership) => Promise<void> | void
 
-/** How somebody stands for a leadership. */
+/** Options for campaigning in a leader election. */
 export type LeadOptions = Omit<LockOptions, 'wait'>
 
 /**
- * A process whose `run` returned waits so long before it stands again: another one may lead meanwhile,
- * and a `run` that returns at once does not make this loop spin.
+ * Delay before a process campaigns again after its `run` returned. It lets another process lead,
+ * and keeps the loop from spinning if `run` returns immediately.
  */
 const PAUSE: Millis = 1000
 
@@ -36,7 +36,11 @@ export async function lead(
   }
 }
 
-/** @returns whether `run` returned by itself, and not because the lock was lost or the caller gave up */
+/**
+ * Runs one term of leadership, then releases the lock.
+ * @returns whether `run` returned on its own, rather than because the lock was lost or the caller
+ *   aborted
+ */
 async function doWork(
   lock: Lock,
   run: LeaderRun,
@@ -47,7 +51,7 @@ async function doWork(
     await run({ token: lock.token, signal: ends })
     return !ends.aborted
   } catch (error) {
-    // Work that was told to end may do so with an error, such as that of its signal.
+    // Aborted work may throw, for example the abort reason of its signal.
     if (!ends.aborted) throw error
     return false
   } finally {
@@ -55,7 +59,10 @@ async function doWork(
   }
 }
 
-/** @returns the lock; 'again': ask for it again; 'over': the caller or the agent has ended */
+/**
+ * @returns the lock, 'again' if the request should be retried, or 'over' if the caller aborted or
+ *   the agent has stopped
+ */
 async function elected(
   locks: AgentLocks,
   name: string,
@@ -68,8 +75,8 @@ async function elected(
     if (!(error instanceof LockError)) throw error
     if (error.code === 'lock.closed') return 'over'
     if (error.waiting || error.code === 'lock.name') throw error
-    // Only an operator can change what is left. `lock` has waited for some seconds before it said so, so this loop does
-    // not spin. `Ringless` tells of a missing ring.
+    // The remaining errors need an operator. `lock` waits several seconds before it throws them, so
+    // retrying does not spin. A missing ring is already logged by `Ringless`.
     if (error.code !== 'lock.ring')
       locks.host.warn(
         `${error.message} ${error.next} Until then, no leader can be elected for ${name}.`,

@@ -1,6 +1,6 @@
 /**
- * Why a lock is not to be had, or no longer held: for the program that asked, with the next step.
- * What an operator did wrong is an `OperatorError`; this is the ordinary course of things.
+ * Errors that explain to the application why a lock was not granted or was lost, and what to do
+ * next. They occur in normal operation; an operator's mistake is an `OperatorError` instead.
  */
 import { command, msg, setting, type MessageText } from '../../base/message.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
@@ -11,14 +11,14 @@ import type { Finding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
-/** Who has a lock, as people know it. */
+/** The holder of a lock, in a form for display. */
 export interface LockHolder {
   readonly hostId: HostId
-  /** Of the node. */
+  /** The name of the holder's node. */
   readonly name: string
-  /** When it was granted, in epoch milliseconds by the clocks of most members. */
+  /** When the lock was granted, in epoch milliseconds by the clocks of most members. */
   readonly since: number
-  /** What the caller said of itself. */
+  /** The description that the holder passed with its request. */
   readonly note: string
 }
 
@@ -44,23 +44,27 @@ const TROUBLES = {
   'lock.closed': [false, 'Stop the work that needs the lock.'],
 } as const satisfies AdviceByCode<string>
 
-/** Stable, for programs. */
+/** Stable error codes that applications can match on. */
 export type LockTrouble = keyof typeof TROUBLES
 
 /**
- * A lock that is not granted, or no longer held: the reason of a signal that aborted.
+ * Thrown if a lock is not granted. Also the abort reason of the signal of a lock that is no longer
+ * held.
  *
  * @example
  *   try {
  *     await using lock = await agent.lock('doc:17', { wait: 2000 })
  *   } catch (error) {
  *     if (!(error instanceof LockError) || !error.waiting) throw error
- *     console.log(`${error.holder?.name} writes it, try again later`)
+ *     console.log(`${error.holder?.name} is editing it, try again later`)
  *   }
  */
 export class LockError extends AdvisedError<LockTrouble> {
   override readonly name = 'LockError'
-  /** Who has the lock, where that is why it is not granted; null where it is not, or is not known. */
+  /**
+   * The current holder, if the lock was not granted because it is held and the holder is known.
+   * Otherwise null.
+   */
   readonly holder: LockHolder | null
 
   constructor(
@@ -74,21 +78,24 @@ export class LockError extends AdvisedError<LockTrouble> {
   }
 }
 
-// ---- What the node says, in the words of its callers ----
+// ---- Conversion of lock events to errors ----
 
-/** What an agent knows of the ring that it is in, or should be in. */
+/** The agent's view of its ring, used to explain why locks are unavailable. */
 export interface RingSight {
-  /** The record that the node acts on. */
+  /** The node's current ring record. */
   record(): RingRecord | undefined
-  /** Why this agent is not in the ring that others have; undefined: it is, or no agent that is up has one. */
+  /**
+   * Explains why this agent has not joined the cluster's ring. Undefined if it has, or if no live
+   * agent has a ring.
+   */
   outside(): Pick<Finding, 'what' | 'next'> | undefined
-  /** Why voters that are up grant nothing yet; undefined: none rests. */
+  /** Explains why live voters grant no locks yet. Undefined if no voter is in a grace period. */
   resting?(): Pick<Finding, 'what' | 'next'> | undefined
 }
 
 type Of<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
 
-/** Why a lock is not granted yet. */
+/** Creates the error that explains why a lock has not been granted yet. */
 export function obstacleOf(
   { name, why, value }: Pick<Of<'lock.waiting'>, 'name' | 'why' | 'value'>,
   ring: RingSight,
@@ -98,12 +105,12 @@ export function obstacleOf(
   return new LockError('lock.held', `The lock ${name} is held${byWhom(holder)}.`, holder)
 }
 
-/** Why a question to the voters was not answered. */
+/** Creates the error for a query that the voters did not respond to. */
 export function unansweredOf(why: Of<'lock.unanswered'>['why'], ring: RingSight): LockError {
   return why === 'ring' ? withoutVoters(ring) : tooFew(ring)
 }
 
-/** Why a lock is no longer held. */
+/** Creates the error that explains why a lock was lost. */
 export function lossOf({ name, why }: Of<'lock.lost'>): LockError {
   const reason =
     why === 'anew'
@@ -112,7 +119,7 @@ export function lossOf({ name, why }: Of<'lock.lost'>): LockError {
   return new LockError('lock.lost', `The lock ${name} was lost: ${reason}.`)
 }
 
-/** The holder as people know it. */
+/** Converts a stored holder to its public form, which includes the node name. */
 export function holderOf(
   { session, since, note }: Holder,
   record: RingRecord | undefined,

@@ -1,7 +1,7 @@
 /**
- * The locks of one agent as promises and signals, for the program around the agent and for the clients
- * of its API. The node decides who has what (`cluster/locks/claims.ts`); here each call of `lock` has a
- * claim there, until its lock is given back or lost.
+ * The promise and signal API for the locks of one agent, used by the embedding application and by
+ * API clients. The node's proposer (`cluster/locks/claims.ts`) decides who holds a lock. Each call
+ * of `lock` corresponds to one request there, until the lock is released or lost.
  */
 import type { Millis } from '../../base/machine.js'
 import { described } from '../../base/described.js'
@@ -15,26 +15,35 @@ import { LONGEST_TIMER, monotonic } from '../system/clock.js'
 import { deferred, within, type Deferred } from '../system/deferred.js'
 import { LockError, lossOf, obstacleOf, type RingSight } from './lock-error.js'
 
-/** With the longest names and notes so many take half of what one step of a recording may have. */
+/**
+ * With the longest names and notes, this many requests fill half of the size limit for one step of
+ * a recording.
+ */
 const CLAIMS_A_COMMAND = 2048
 
-/** How a lock is asked for. */
+/** Options for acquiring a lock. */
 export interface LockOptions {
   /**
-   * Milliseconds after which a `LockError` is thrown; 0 tries once. For ever where absent, unless
-   * waiting does not help: an agent that still belongs to no ring after 10 s says so.
+   * Milliseconds to wait before a `LockError` is thrown; 0 tries once. By default the call waits
+   * forever, unless waiting cannot help: it throws if the agent still has no ring after 10 s.
    */
   readonly wait?: Millis | undefined
-  /** Gives up waiting when it aborts. A lock that was granted is given back by `release`. */
+  /** Cancels the wait when aborted. It has no effect on a granted lock; use `release` for that. */
   readonly signal?: AbortSignal | undefined
-  /** Who asks, for people: a process, a command. At most 200 bytes of it are kept. */
+  /**
+   * A description of the requester, such as a process or a command, for display. Truncated to 200
+   * bytes.
+   */
   readonly note?: string | undefined
-  /** Told why it is not granted yet, and again when that changes. */
+  /**
+   * Called with the reason why the lock has not been granted yet, and again when the reason
+   * changes.
+   */
   readonly onWaiting?: ((why: LockError) => void) | undefined
 }
 
 /**
- * A lock that this program holds, until it gives it back or `signal` aborts.
+ * A lock that this application holds until it releases the lock or `signal` aborts.
  *
  * @example
  *   await using lock = await agent.lock('doc:17')
@@ -48,45 +57,48 @@ export interface LockOptions {
 export interface Lock extends AsyncDisposable {
   readonly name: string
   /**
-   * Grows from grant to grant of this name. What the lock guards is safe from a holder that stood
-   * still only where it refuses a token lower than one that it has seen.
+   * The fencing token, which increases with every grant of this name. The protected resource is
+   * safe from a paused holder only if it rejects tokens lower than the highest it has seen.
    */
   readonly token: number
   /**
-   * Aborts when the lock is no longer held: before anybody else can have it, unless this process
-   * stood still. Its reason is a `LockError`.
+   * Aborts with a `LockError` when the lock is no longer held. Unless this process was paused, that
+   * happens before another holder can acquire the lock.
    */
   readonly signal: AbortSignal
   /**
-   * Aborts `signal` and gives the lock back. Resolves once others may have it, or after 2 s where
-   * too few voters answer; it is theirs then as soon as they do.
+   * Aborts `signal` and releases the lock. Resolves once others can acquire it, or after 2 s if too
+   * few voters respond. In that case the release takes effect as soon as they do.
    */
   release(): Promise<void>
 }
 
-/** A lock, and how long it is safe from others. */
+/** A lock that also reports how long it remains exclusive. */
 export interface GrantedLock extends Lock {
   /**
-   * Milliseconds until others may have it: more than ENDING while it is held, and so much when it is lost, unless this
-   * process stood still.
+   * Milliseconds until another holder may acquire the lock. Unless this process was paused, this is
+   * more than `ENDING` while the lock is held, and `ENDING` at the moment it is lost.
    */
   left(): Millis
 }
 
-/** The agent around the locks. */
+/** What `AgentLocks` needs from the agent. */
 export interface LockHost extends RingSight {
-  /** @returns why it was refused, undefined when it was not */
+  /**
+   * Passes a command to the node.
+   * @returns the reason if the command was rejected, otherwise undefined
+   */
   command(command: LockCommand): string | undefined
-  /** Until when the locks of this agent are held, unless it is heard again; or until when they were. */
+  /** When this agent's lease expires unless it is renewed, or when it expired. */
   heldUntil(): Millis
-  /** For the log. */
+  /** Logs a warning. */
   warn(text: string): void
 }
 
-/** How long an agent without a ring may be one that has just started, and whose ring is still to come. */
+/** How long a newly started agent may take to join a ring before lock requests fail. */
 const RING_WAIT: Millis = 10_000
 
-/** Longest that a caller waits until others may have what it gave back. */
+/** Maximum time to wait for the voters to acknowledge a release. */
 const RETURN_WAIT: Millis = 2000
 type EventOf<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
 type ClaimEvent = Extract<LockEvent, { readonly claim: number }>
@@ -99,18 +111,21 @@ type Answer<Kind extends LockEvent['kind']> = Promise<EventOf<Kind> | Unanswered
 /** A call of `lock`. */
 interface Caller extends LockClaim {
   readonly options: LockOptions
-  /** Settled when the lock is granted, or when the caller gives up. */
+  /** Resolved when the lock is granted, and rejected on timeout or cancellation. */
   readonly outcome: Deferred<GrantedLock>
   isWaiting: boolean
-  /** Once it is granted. */
+  /** Set once the lock is granted. */
   lock: Granted | undefined
 }
 
-/** Why all callers of one name wait: the node tells only those who are next in line. */
+/**
+ * Why the calls for one lock name are waiting. Shared between them, because the node notifies only
+ * the first in the queue.
+ */
 interface Obstacle {
-  /** undefined: no voter has answered yet. */
+  /** Undefined until a voter has responded. */
   why: LockError | undefined
-  /** Callers that wait. */
+  /** Number of waiting calls. */
   count: number
 }
 
@@ -118,43 +133,49 @@ export class AgentLocks {
   readonly host: LockHost
   private claims = 0
   private queries = 0
-  /** By the number of the claim; bounded by the claims that the node takes. */
+  /** Keyed by request ID; bounded by the node's limit on requests. */
   private readonly callers = new Map<number, Caller>()
-  /** By the name of the lock; bounded by the callers. */
+  /** Keyed by lock name; bounded by the calls. */
   private readonly obstacles = new Map<string, Obstacle>()
-  /** Bounded by the callers. */
+  /** Bounded by the calls. */
   private readonly held = new Set<Granted>()
-  /** Whether clients of the API have asked for locks since the start: their work does not end with this process. */
+  /**
+   * Whether an API client has requested a lock since startup. The work of such clients outlives
+   * this process.
+   */
   hasClients = false
-  /** Locks that were granted here since the start, and those of them that were lost. */
+  /** Number of locks granted here since startup, and how many of them were lost. */
   readonly counts = { granted: 0, lost: 0 }
   /**
-   * Claims that the node hears of at the end of this turn of the event loop, in one command: a thousand
-   * locks taken side by side cost the voters as much as a few. Bounded by the callers.
+   * Requests to pass to the node as one batch at the end of this event loop tick, so that a
+   * thousand concurrent acquisitions cost the voters about as much as a few. Bounded by the calls.
    */
   private wanted = new Map<number, LockClaim>()
-  /** Claims given back in this turn, by number; bounded by the callers. */
+  /** IDs of the requests released in this tick; bounded by the calls. */
   private returned: number[] = []
   private turn: NodeJS.Immediate | undefined
-  /** Questions under way, by number; bounded by the callers, and the node answers each in time. */
+  /**
+   * Callbacks of the queries in flight, keyed by query ID; bounded by the callers, because the node
+   * completes or times out every query.
+   */
   private readonly asked = new Map<number, (answer: QueryEvent) => void>()
-  /** Whether the node tells nothing any more. */
+  /** Whether the node has stopped emitting events. */
   private isClosed = false
-  /** What calls are refused with once the agent stops. */
+  /** The error with which calls are rejected once shutdown has begun. */
   private ended: LockError | undefined
-  /** Resolved when the last lock was given back after the agent began to stop. */
+  /** Resolved when the last lock is released during shutdown. */
   private readonly idle = deferred<undefined>()
 
   constructor(host: LockHost) {
     this.host = host
   }
 
-  /** How many locks are held here. */
+  /** Number of locks held by this agent. */
   get size(): number {
     return this.held.size
   }
 
-  /** Their names in order, at most so many. */
+  /** Returns the sorted names of the held locks, up to a limit. */
   namesHeld(most: number): readonly string[] {
     return [...this.held]
       .map(({ name }) => name)
@@ -162,7 +183,10 @@ export class AgentLocks {
       .slice(0, most)
   }
 
-  /** @throws {LockError} where it is not granted; what `signal` aborted with, where it did */
+  /**
+   * Acquires a lock. If `signal` aborts first, throws its reason.
+   * @throws {LockError} if the lock is not granted
+   */
   async lock(name: string, options: LockOptions = {}): Promise<GrantedLock> {
     checkName(name)
     if (this.ended !== undefined) throw this.ended
@@ -185,7 +209,7 @@ export class AgentLocks {
       const { why = unanswered(name) } = obstacle
       if (Number.isFinite(wait) || !why.waiting) giveUp(caller, why)
     }
-    // A caller with `wait: 0` waits for the first answer of the voters, and for no longer than RING_WAIT.
+    // With `wait: 0`, wait for the voters' first response, but no longer than `RING_WAIT`.
     const patience = wait === 0 ? RING_WAIT : (wait ?? RING_WAIT)
     const timer = setTimeout(late, Math.min(patience, LONGEST_TIMER))
     const abort = (): void => giveUp(caller, signal?.reason)
@@ -206,7 +230,7 @@ export class AgentLocks {
     }
   }
 
-  /** Takes an event of the node. */
+  /** Dispatches a lock event from the node to the call or query that it belongs to. */
   hear(event: LockEvent): void {
     if ('claim' in event) {
       const caller = this.callers.get(event.claim)
@@ -230,7 +254,7 @@ export class AgentLocks {
         return
       }
       case 'lock.granted':
-        // A caller that gave up in the same moment gives the lock back by that.
+        // If the call was just cancelled, the cancellation already releases the lock.
         if (caller.isWaiting) this.grant(caller, event.token)
         return
       case 'lock.lost':
@@ -249,9 +273,9 @@ export class AgentLocks {
 
   private grant(caller: Caller, token: number): void {
     const lock = new Granted(caller.name, token, this.host, () => {
-      // The node has forgotten a lock that was lost.
+      // A lost lock needs no release: the node has already dropped the request.
       if (this.forget(lock)) this.giveBack(caller.claim)
-      // Nobody will say that others may have it once the agent has stopped.
+      // A stopped node will never confirm the release.
       if (this.isClosed) lock.gone.resolve(undefined)
     })
     this.held.add(lock)
@@ -261,7 +285,7 @@ export class AgentLocks {
     caller.outcome.resolve(lock)
   }
 
-  /** @returns whether it was held */
+  /** @returns whether the lock was held */
   private forget(lock: Granted): boolean {
     const wasHeld = this.held.delete(lock)
     if (this.ended !== undefined && this.held.size === 0) this.idle.resolve(undefined)
@@ -283,7 +307,7 @@ export class AgentLocks {
     const { returned, wanted } = this
     this.returned = []
     this.wanted = new Map()
-    // First what is given back: it may be wanted again in the same turn.
+    // Send releases first, because the same lock may be requested again in this batch.
     if (returned.length > 0) this.host.command({ kind: 'lock.release', claims: returned })
     const claims = [...wanted.values()]
     for (let from = 0; from < claims.length; from += CLAIMS_A_COMMAND)
@@ -300,9 +324,9 @@ export class AgentLocks {
     }
   }
 
-  // ---- For people ----
+  // ---- Inspection ----
 
-  /** Locks that are held, in order of name. */
+  /** Lists the held locks of the cluster, sorted by name. */
   list(after: string, prefix: string, most: number): Answer<'lock.listed'> {
     return this.ask('lock.listed', {
       kind: 'lock.list',
@@ -313,19 +337,22 @@ export class AgentLocks {
     })
   }
 
-  /** What each voter knows of one lock. */
+  /** Returns each voter's state of one lock. */
   look(name: string): Answer<'lock.seen'> {
     return this.ask('lock.seen', { kind: 'lock.look', query: ++this.queries, name })
   }
 
-  // ---- Texts, which the voters of the locks keep too ----
+  // ---- Value registers, which the lock voters also store ----
 
-  /** What a text says, at once or after its next change. @param seen the token of what is known of it */
+  /**
+   * Reads a value register, either immediately or after its next change.
+   * @param seen the token of the version that the caller already has
+   */
   read(name: string, seen: number, waits: boolean): Answer<'lock.text'> {
     return this.ask('lock.text', { kind: 'lock.read', query: ++this.queries, name, seen, waits })
   }
 
-  /** Puts another text in place of the one with the token `after`, if that is still there. */
+  /** Compare-and-set: replaces the value if its current token is `after`. */
   write(name: string, after: number, text: string): Answer<'lock.text'> {
     return this.ask('lock.text', { kind: 'lock.write', query: ++this.queries, name, after, text })
   }
@@ -339,16 +366,16 @@ export class AgentLocks {
     })
   }
 
-  // ---- The end ----
+  // ---- Shutdown ----
 
   /**
-   * The agent is about to stop: all that locks guard is to end, and once it has, or after a second,
-   * they go to others.
+   * Aborts the signals of all held locks, waits up to a second for the application to release them,
+   * and then releases the rest.
    */
   async end(): Promise<void> {
     this.refuse()
     if (this.held.size > 0) await within(this.idle.promise, ENDING)
-    // The voters acknowledge each lock that is given back, and not the end of a session.
+    // Release each lock explicitly: the voters acknowledge a release, but not the end of a session.
     for (const lock of this.held) void lock.release()
     this.tellNode()
     const leaving = [...this.callers.values()].flatMap(({ lock }) => lock?.gone.promise ?? [])
@@ -356,14 +383,14 @@ export class AgentLocks {
     if (this.claims > 0) this.host.command({ kind: 'lock.end' })
   }
 
-  /** The node tells nothing any more. */
+  /** Called when the node has stopped and will emit no more events. */
   close(): void {
     this.refuse()
     this.isClosed = true
     for (const { lock } of this.callers.values()) lock?.gone.resolve(undefined)
   }
 
-  /** Nothing is granted any more, and nothing is held. */
+  /** Rejects waiting and future calls, aborts held locks and fails pending queries. */
   private refuse(): void {
     if (this.ended !== undefined) return
     const ended = new LockError('lock.closed', 'The agent is shutting down.')
@@ -374,18 +401,21 @@ export class AgentLocks {
   }
 }
 
-/** A lock in the hands of a program. */
+/** The application's handle to a granted lock. */
 class Granted implements GrantedLock {
   readonly name: string
   readonly token: number
-  /** Resolved when others may have it. */
+  /** Resolved when others can acquire the lock. */
   readonly gone = deferred<undefined>()
-  /** When the lease ended, if it was lost; -Infinity once it is given back. */
+  /** When the lease ended, if the lock was lost; -Infinity once it is released. */
   lostAt: Millis | undefined
   private readonly host: LockHost
   private readonly giveBack: () => void
   private ending: AbortController | undefined
-  /** Why it ended. Made only for a program that looks at the signal: an error takes as long as a message. */
+  /**
+   * Creates the abort reason lazily, only if the application reads the signal: constructing an
+   * error costs as much as sending a message.
+   */
   private reason: (() => LockError) | undefined
   private releasing: Promise<undefined> | undefined
 
@@ -422,7 +452,7 @@ class Granted implements GrantedLock {
     return this.release()
   }
 
-  /** What the lock guards is to end now. */
+  /** Signals that the work protected by the lock must stop now. */
   abort(reason: () => LockError): void {
     this.reason ??= reason
     this.ending?.abort(this.reason())
@@ -445,7 +475,9 @@ function none(query: number): Unanswered {
   return { kind: 'lock.unanswered', query, why: 'majority' }
 }
 
-/** @throws {LockError} lock.name, with a sentence that does not repeat it */
+/**
+ * @throws {LockError} `lock.name` if the name is invalid. The message does not include the name.
+ */
 export function checkName(name: string): void {
   if (typeof name !== 'string')
     throw new TypeError(`A lock name must be a string, not ${described(name)}`)
@@ -453,12 +485,17 @@ export function checkName(name: string): void {
   if (problem !== undefined) throw new LockError('lock.name', `Invalid name: ${problem}.`)
 }
 
-/** Controls, separators of lines and half characters: they would forge rows of a table. */
+/**
+ * Control characters, line separators and lone surrogates, which could forge rows in table output.
+ */
 const UNFIT = /[\p{Cc}\p{Zl}\p{Zp}\p{Cs}]/gu
 
-/** A note as others may see it: command lines are long, and hold anything. */
+/**
+ * Makes a note safe to display and truncates it. Notes are often command lines, which can be long
+ * and contain anything.
+ */
 function fittingNote(text: string): string {
-  // More letters than bytes never fit: what is cut away need not be looked at.
+  // Every character takes at least one byte, so cutting first avoids scanning text that cannot fit.
   let note = text.slice(0, LOCK_NOTE_BYTES).replace(UNFIT, ' ')
   while (utf8Length(note) > LOCK_NOTE_BYTES) note = note.replace(/.$/u, '')
   return note

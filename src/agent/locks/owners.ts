@@ -1,4 +1,4 @@
-/** Who keeps a key, for a program that shares its work out by the ring. */
+/** Finds the nodes that own a key, for applications that partition their work by the ring. */
 import { nearest } from '../../base/nearest.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import { keyspaceIn, keyspaceOf, type Keyspace } from '../../cluster/keyspace.js'
@@ -15,22 +15,31 @@ import { monotonic } from '../system/clock.js'
 import { PROGRAM_FACT, readProgram } from '../programs/channel-bytes.js'
 import type { ProgramNode } from '../programs/channels.js'
 
-/** The order in which a program should try nodes: those that are up first, and of these the ones whose services are up. */
+/**
+ * The order in which an application should try nodes. Within each liveness state, nodes whose
+ * services are all up come first.
+ */
 const LATER = { up: 0, suspect: 1, down: 2 }
-/** The name of a keyspace that no record has: its rows have the usual copies, as where a program names none. */
+/**
+ * Placeholder keyspace name for computing the default replication, used if the application names no
+ * keyspace.
+ */
 const ANY = 'any'
 const NOTHING = new Uint8Array()
 
-/** Computed from one view of the members and one record, and kept until either changes: it takes a millisecond. */
+/**
+ * Data derived from one membership view and one ring record. Cached until either changes, because
+ * computing it takes a millisecond.
+ */
 interface Remembered {
-  /** Of the view of the members. */
+  /** The digest of the membership view. */
   readonly digest: number
   readonly record: EncodedRecord | undefined
   readonly ring: Ring
   readonly nodes: ReadonlyMap<HostId, ProgramNode>
   /** Nodes with a service that is not up. */
   readonly troubled: ReadonlySet<HostId>
-  /** The replicas of each range where no keyspace is named. */
+  /** The replicas of each range under the default replication. */
   readonly usual: Placement
 }
 
@@ -42,17 +51,20 @@ export class Owners {
     this.node = node
   }
 
-  /** The same object until something has changed. */
+  /** The current ring. Returns the same object until the membership or the ring record changes. */
   get ring(): Ring {
     return this.look().ring
   }
 
-  /** undefined where nobody of that host id is known. */
+  /** Returns the node with this host ID, or undefined if it is unknown. */
   endpoint(hostId: HostId): ProgramNode | undefined {
     return this.look().nodes.get(hostId)
   }
 
-  /** The living first, else in the order of the ring. @throws {RangeError} for an unknown keyspace */
+  /**
+   * Returns the replicas of a key: live nodes first, otherwise in ring order.
+   * @throws {RangeError} for an unknown keyspace
+   */
   of(key: string | Uint8Array, name?: string): readonly ProgramNode[] {
     if (typeof key.length !== 'number')
       mistaken(
@@ -102,7 +114,10 @@ export class Owners {
   }
 }
 
-/** A keyspace of this name with the usual copies. @throws {RangeError} where no keyspace can be called so */
+/**
+ * Creates a keyspace with the default replication.
+ * @throws {RangeError} if the name is not a valid keyspace name
+ */
 function usualIn(ring: Ring, name: string): Keyspace {
   const usual = keyspaceOf(ring, name, undefined)
   if (usual.kind === 'refused') throw new RangeError(usual.says)

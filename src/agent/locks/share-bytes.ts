@@ -1,4 +1,4 @@
-/** What participants of a group ask each other, as bytes. */
+/** Wire format of the requests and replies between the instances of a shared group. */
 import {
   as,
   beginning,
@@ -14,16 +14,19 @@ import { utf8Length } from '../../base/utf8.js'
 import { PIECE_BYTES } from '../../base/rpc.js'
 import { NAME_MAX } from '../../gossip/identity.js'
 
-/** Longest key, in bytes of UTF-8. */
+/** Maximum key length, in bytes of UTF-8. */
 export const KEY_MAX = 4096
-/** Longest question, and longest answer: what a frame holds beside the key. */
+/** Maximum payload of a request or a reply: the space that a frame has left after the key. */
 export const ASK_MAX: number = PIECE_BYTES - 2 * KEY_MAX
 
-/** A question to the owner of the part that a key falls into. */
+/** A request to the owner of the shard that contains a key. */
 const ShareAsk = struct({
   group: text(NAME_MAX),
   key: text(KEY_MAX),
-  /** Milliseconds for which the question may wait at a node that is to own the part and does not yet. */
+  /**
+   * Milliseconds that the request may wait at a node that is assigned the shard but does not own it
+   * yet.
+   */
   patience: varint,
   bytes: rest,
 })
@@ -37,14 +40,17 @@ const words = as(
 
 const WrittenReply = union({
   answered: { bytes: rest },
-  /** Nothing was done. `owner` is the host id of the node that is to own the part, '' where nobody is known. */
+  /**
+   * The request was not executed. `owner` is the host ID of the node that is assigned the shard, or
+   * '' if unknown.
+   */
   elsewhere: { owner: words },
-  /** The program threw, with these words. */
+  /** The application's handler threw an error with this message. */
   failed: { why: words },
 })
 export type ShareReply =
   | Infer<typeof WrittenReply>
-  /** The owner lost the part while it answered, and may have carried out the question. */
+  /** The owner lost the shard while handling the request, and may have executed it. */
   | { readonly kind: 'unsure' }
 
 /** The wire form of `unsure`. Peers compare this text, so it must never be reworded. */

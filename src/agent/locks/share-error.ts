@@ -1,4 +1,4 @@
-/** Why a group cannot be shared, or an ask was not answered: for the program, with the next step. */
+/** Errors of shared groups, each with advice for the application on what to do next. */
 import { msg, setting } from '../../base/message.js'
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
@@ -17,11 +17,11 @@ const TROUBLES = {
   'share.closed': [false, 'Call `agent.share` on a running agent to join the group again.'],
 } as const satisfies AdviceByCode<string>
 
-/** Stable, for programs. */
+/** Stable error codes that applications can match on. */
 export type ShareTrouble = keyof typeof TROUBLES
 
 /**
- * A group that cannot be shared, or an ask that was not answered.
+ * Thrown if a shared group cannot be joined, or a request to a shard owner fails.
  *
  * @example
  *   try {

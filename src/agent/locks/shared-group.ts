@@ -1,13 +1,15 @@
 /**
- * One group in which the program around this agent takes part. The ring and the participants say who is
- * to own each part; its lock says who does.
+ * One shared group that the local application has joined. The ring and the set of participants
+ * determine which node is assigned each shard, and the shard's lock determines which node owns it.
  *
- * - A part that is to be owned here has its lock asked for, and the program has it from `start` to
- *   `stop`, within the time of the lock. Only what has ended is handed on. A part whose lock is lost
- *   stops at once, for others may soon have it, and an answer that comes later is none.
- * - A question goes to whoever is to own its part. It is sent on where the owner has changed, and asked
- *   again where nothing was done, until its time is over. What may have been carried out is repeated
- *   only if the program says that this does no harm.
+ * - The agent acquires the lock of each shard assigned to it. The application owns the shard from
+ *   `start`
+ *   to `stop`, both within the lifetime of the lock, so a shard is handed over only after it has stopped.
+ *   If the lock is lost, the shard stops at once and any response that completes later is discarded.
+ * - A request goes to the node that is assigned its shard. Until it times out, it follows redirects
+ *   and
+ *   is retried if it was certainly not executed. A request that may have been executed is retried only
+ *   if the application marks it as repeatable.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { anySignal } from '../../client/any-signal.js'
@@ -28,18 +30,22 @@ import type { AgentLocks, GrantedLock } from './locks.js'
 import { ASK_MAX, KEY_MAX, type ShareAsk, type ShareReply } from './share-bytes.js'
 import { ShareError } from './share-error.js'
 
-/** What a program does in a group. */
+/** The shard count and the callbacks with which an application joins a group. */
 export interface ShareOptions {
-  /** Into how many parts keys fall: a power of two up to 4096, the same in the whole group. */
+  /** Number of shards: a power of two up to 4096, the same for every participant. */
   readonly parts: number
-  /** The part is owned here from now on: others are answered once this has ended. */
+  /**
+   * Called when this instance becomes the owner of a shard. Requests are served once it has
+   * completed.
+   */
   start?(part: number, tenure: Tenure): unknown
   /**
-   * It goes elsewhere as soon as this has ended. No question of it is under way any more, unless the lock of the part was
-   * lost: then there is a second until others may start it.
+   * Called before a shard is handed over, which happens once it has completed. No request for the
+   * shard is still in flight, unless its lock was lost. In that case another instance may start the
+   * shard after one second.
    */
   stop?(part: number): unknown
-  /** Answers `ask` of any participant, for a part that is owned here. */
+  /** Handles a request that any participant sent with `ask`, for a shard owned by this instance. */
   answer?(
     part: number,
     key: string,
@@ -49,14 +55,14 @@ export interface ShareOptions {
 }
 
 /**
- * A group in which this program takes part: each of its parts is owned by exactly one participant.
+ * A group that this application has joined. Each of its shards is owned by exactly one participant.
  *
  * @example
  *   const texts = new Map<string, string>()
  *   const rooms = await agent.share('rooms', {
  *     parts: 256,
  *     answer: (_part, room, line) => {
- *       texts.set(room, `${texts.get(room) ?? ''}${new TextDecoder().decode(line)}\n`)
+ *       texts.set(room, `${texts.get(room) ?? ''}${new TextDecoder().decode(line)};`)
  *       return new TextEncoder().encode(texts.get(room))
  *     },
  *   })
@@ -65,36 +71,45 @@ export interface ShareOptions {
 export interface Share extends AsyncDisposable {
   readonly group: string
   readonly parts: number
-  /** Parts that are owned here now, ascending. */
+  /** The shards that this instance currently owns, in ascending order. */
   readonly own: readonly number[]
+  /** Returns the shard that contains a key. */
   partOf(key: string): number
   /**
-   * Who is to own the part of a key as far as is known here; undefined where nobody takes part. For
-   * a moment another may still have it.
+   * Returns the node that is assigned the key's shard according to the local view, or undefined if
+   * the group has no participants. The previous owner may briefly still hold the shard.
    */
   owner(key: string): ProgramNode | undefined
-  /** Asks its owner, which may be this program. @throws {ShareError} */
+  /**
+   * Sends a request to the owner of the key's shard, which may be this instance.
+   * @throws {ShareError}
+   */
   ask(key: string, bytes: Uint8Array, options?: AskOptions): Promise<Uint8Array>
-  /** Takes part no longer. Resolves once all parts are stopped, and others may have them. */
+  /**
+   * Leaves the group. Resolves once all local shards have stopped and others can take them over.
+   */
   close(): Promise<void>
 }
 
-/** What a group needs of the agent around it. */
+/** What a group needs from the agent. */
 export interface GroupHost {
   readonly hostId: HostId
   readonly address: Address
   readonly locks: Pick<AgentLocks, 'lock'>
   endpoint(hostId: HostId): ProgramNode | undefined
-  /** Asks another participant. */
+  /** Sends a request to another participant. */
   send(to: HostId, ask: ShareAsk, timeout: number): Promise<ShareReply>
-  /** Has the owners worked out now, and not only at the end of this turn. */
+  /** Recomputes the shard assignment immediately, instead of at the end of this event loop tick. */
   look(): void
   warn(text: string): void
 }
 
-/** Between two warnings of a group: many of its parts may fail for one reason. */
+/**
+ * Minimum interval between two warnings of a group, because many shards may fail for the same
+ * reason.
+ */
 const WARNINGS: Millis = 1000
-/** What comes of text, or of numbers of several bytes, in place of bytes. */
+/** Consequence of passing a string or a wider typed array instead of a Uint8Array. */
 const OTHERS = 'A remote instance will receive different bytes.'
 
 export class SharedGroup implements Share {
@@ -103,17 +118,20 @@ export class SharedGroup implements Share {
   private readonly host: GroupHost
   private readonly options: ShareOptions
   private readonly onClose: () => void
-  /** Bounded by the parts of the group. */
+  /** Bounded by the shard count. */
   private readonly all: readonly Part[]
   private ring: Ring | undefined
-  /** By part: the index of its owner among the members of `ring`, or NOBODY. */
+  /** For each shard, the index of its assigned owner among the members of `ring`, or `NOBODY`. */
   private owners: Uint16Array
-  /** The owners may be others: whoever asks a dead one does not wait longer than that. */
+  /**
+   * Notified when the assignment is recomputed, so that requests for a dead owner retry without
+   * finishing their backoff.
+   */
   private readonly change = new Condition()
-  /** What asks are refused with once the program has left the group. */
+  /** The error with which requests are rejected once the application has left the group. */
   private closed: ShareError | undefined
   private warnedAt = -WARNINGS
-  /** How often a part was taken, since the program takes part. */
+  /** Number of times that a shard was acquired since the application joined the group. */
   taken = 0
 
   constructor(group: string, options: ShareOptions, host: GroupHost, onClose: () => void) {
@@ -178,7 +196,7 @@ export class SharedGroup implements Share {
     }
   }
 
-  /** Answers a question of any participant. */
+  /** Handles a request from any participant, including this one. */
   async answer({ key, bytes, patience }: ShareAsk, from: Address): Promise<ShareReply> {
     const number = this.partOf(key)
     const answer = (): Promise<ShareReply> => this.answered(number, key, bytes, from)
@@ -187,9 +205,9 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Works out the owners anew, after the ring or the participants may have changed.
+   * Recomputes the shard assignment after the ring or the participants may have changed.
    *
-   * @param features the feature level that the ring works at
+   * @param features the ring's feature level
    */
   look(ring: Ring, features: number, participants: ReadonlySet<HostId>): void {
     if (this.closed !== undefined) return
@@ -213,17 +231,21 @@ export class SharedGroup implements Share {
     return this.close()
   }
 
-  /** @param why what asks are refused with from now on */
+  /**
+   * Leaves the group.
+   * @param why the error with which requests are rejected from now on
+   */
   async end(why: ShareError): Promise<void> {
     if (this.closed === undefined) {
       this.closed = why
-      // Told before the locks are given back, so that the others wait for them already.
+      // Announce the departure before releasing the locks, so that the next owners are already
+      // waiting for them.
       this.onClose()
     }
     await Promise.all(this.all.map((part) => part.leave()))
   }
 
-  /** The answer of the program, which owns the part. */
+  /** Calls the application's handler for an owned shard, and converts the result to a reply. */
   private async answered(
     part: number,
     key: string,
@@ -263,22 +285,25 @@ export class SharedGroup implements Share {
   }
 }
 
-// ---- A part ----
+// ---- Shard ownership ----
 
-/** For as long as a part is owned here. */
+/** One period during which this instance owns a shard. */
 export interface Tenure {
-  /** The name of the part's lock. */
+  /** The name of the shard's lock. */
   readonly lock: string
-  /** Grows from owner to owner: whatever the part guards can refuse one that came late. */
+  /**
+   * The fencing token. It increases with each owner, so a protected resource can reject late writes
+   * from a previous owner.
+   */
   readonly token: number
   /**
-   * Aborts when the part is to go elsewhere, and when its lock was lost: what works on the part by
-   * itself ends then.
+   * Aborts when the shard is reassigned or its lock is lost. Background work on the shard must then
+   * stop.
    */
   readonly signal: AbortSignal
 }
 
-/** What a program does with a part of its own. */
+/** The operations that a shard needs from its group. */
 interface PartWork {
   lock(part: number, signal: AbortSignal): Promise<GrantedLock>
   start(part: number, tenure: Tenure): unknown
@@ -286,24 +311,27 @@ interface PartWork {
   warn(text: string): void
 }
 
-/** Before a part that failed is tried again: long enough not to fill a log, short for those who wait for it. */
+/**
+ * Delay before a failed shard is retried: long enough not to flood the log, and short enough for
+ * waiting requests.
+ */
 const RETRY: Millis = 1000
 
-/** One part of a group on this agent. */
+/** The local state of one shard of a group. */
 class Part {
   private readonly number: number
   private readonly work: PartWork
-  /** Aborts when it is no longer to be owned here; undefined while it is not. */
+  /** Set while the shard is assigned to this instance, and aborted when the assignment ends. */
   private wish: AbortController | undefined
-  /** Runs as long as the part is to be owned here, or is being given back. */
+  /** Pending while the shard is assigned to this instance or is being released. */
   private life: Promise<void> | undefined
-  /** The lock of the part while it is owned here and questions are answered. */
+  /** The shard's lock, set while requests are being served. */
   private open: GrantedLock | undefined
-  /** Questions that the program is working at; bounded by those who ask. */
+  /** Requests that the application is currently handling; bounded by the requesters. */
   private readonly answers = new Set<Deferred<ShareReply>>()
-  /** It opens, is to go elsewhere, or the last answer was given. */
+  /** Notified when the shard starts or stops serving, is unassigned, or completes a request. */
   private readonly change = new Condition()
-  /** Why the program could not take the part the last time, as a sentence. */
+  /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
   constructor(number: number, work: PartWork) {
@@ -311,7 +339,7 @@ class Part {
     this.work = work
   }
 
-  /** Whether it is owned here. */
+  /** Whether this instance owns the shard and serves its requests. */
   get isHere(): boolean {
     return this.open !== undefined
   }
@@ -320,13 +348,13 @@ class Part {
     return this.wish !== undefined
   }
 
-  /** Begins to own the part, until `leave`. */
+  /** Starts acquiring the shard, and keeps it until `leave` is called. */
   take(): void {
     this.wish ??= new AbortController()
     this.life ??= this.live()
   }
 
-  /** Gives the part up. Resolves once no work on it goes on here. */
+  /** Gives up the shard. Resolves once all local work on it has ended. */
   async leave(): Promise<void> {
     this.wish?.abort()
     this.wish = undefined
@@ -335,9 +363,10 @@ class Part {
   }
 
   /**
-   * Has a question answered once the part is owned here. While its lock is held, `stop` waits for the answer.
+   * Runs a request once this instance owns the shard. While the lock is held, `stop` waits for the
+   * response.
    *
-   * @returns undefined where the part is not owned here within `patience`
+   * @returns undefined if the shard is not owned here within `patience`
    */
   async answer(patience: Millis, act: () => Promise<ShareReply>): Promise<ShareReply | undefined> {
     const end = monotonic() + patience
@@ -374,7 +403,8 @@ class Part {
       else this.work.warn(`the lock of shard ${this.number} was lost before \`stop\` could run`)
     }
     await lock.release()
-    // What is still being answered belongs to the time before: the part does not start again beside it.
+    // Requests that are still running belong to the previous term, and must finish before the shard
+    // starts again.
     while (this.answers.size > 0) await this.change.wait()
     if (!begun) await pause(RETRY, wish)
   }
@@ -391,7 +421,10 @@ class Part {
     }
   }
 
-  /** Answers questions until the part is to end, then waits for those under way, for as long as the lock is held. */
+  /**
+   * Serves requests until `signal` aborts, then waits for those in flight as long as the lock is
+   * held.
+   */
   private async serve(lock: GrantedLock, signal: AbortSignal): Promise<void> {
     if (!signal.aborted) {
       this.open = lock
@@ -405,7 +438,10 @@ class Part {
     for (const answer of this.answers) answer.resolve(UNSURE)
   }
 
-  /** Calls the program, and warns of what it throws. @returns whether it threw nothing */
+  /**
+   * Runs a callback of the application, and logs a warning if it throws.
+   * @returns whether it succeeded
+   */
   private async tried(what: 'start' | 'stop', act: () => unknown): Promise<boolean> {
     try {
       await act()
@@ -419,45 +455,55 @@ class Part {
   }
 }
 
-/** What an asker hears of an answer that comes, or is to come, after the part was lost. */
+/** The reply to a request whose shard was lost before the handler finished. */
 const UNSURE: ShareReply = { kind: 'unsure' }
 
-/** Whether the part is owned here at this moment, also where nobody has noticed yet that its lock is lost. */
+/**
+ * Whether the lock is held right now. Also detects an expired lease whose signal has not aborted
+ * yet.
+ */
 function isHeld(lock: GrantedLock): boolean {
   return !lock.signal.aborted && lock.left() >= ENDING
 }
 
-// ---- A question ----
+// ---- Request forwarding ----
 
-/** How long an ask goes on, and whether it may be carried out twice. */
+/** Timeout and retry options for a request to a shard owner. */
 export interface AskOptions {
-  /** Milliseconds in all; 15,000 where absent, which is longer than an owner's death takes. */
+  /**
+   * Total timeout in milliseconds. The default of 15,000 is longer than a failover from a dead
+   * owner takes.
+   */
   readonly wait?: Millis | undefined
   /**
-   * It may be carried out twice: then it is asked again where a connection broke before the answer
-   * came, instead of a `ShareError` that says `share.unsure`.
+   * Whether the request is safe to execute twice. If so, it is retried when its outcome is unknown,
+   * for example after a broken connection. Otherwise a `ShareError` with code `share.unsure` is
+   * thrown.
    */
   readonly repeatable?: boolean | undefined
 }
 
-/** How long an ask goes on where its caller does not say: see `AskOptions`. */
 const WAIT: Millis = 15_000
-/** Longest that a node keeps a question for a part that it does not own yet: another may be its owner by then. */
+/**
+ * Maximum time that a node holds a request for a shard that it does not own yet. By then the shard
+ * may be assigned elsewhere.
+ */
 const HOLD: Millis = 2000
-/** Between two tries that led nowhere: the first pause, and the longest. */
+/** Range of the exponential backoff between failed attempts. */
 const FIRST_PAUSE: Millis = 20
 const LONGEST_PAUSE: Millis = 500
 
-/** Where questions go. */
+/** How to reach the owner of one shard. */
 interface Forwarder {
-  /** Who is to own the part as far as is known here. */
+  /** Returns the node that is assigned the shard according to the local view. */
   owner(): HostId | undefined
-  /** @throws {RpcError} when nothing, or not enough, was heard */
+  /** @throws {RpcError} if no complete response was received */
   send(to: HostId, patience: Millis, timeout: Millis): Promise<ShareReply>
-  /** Waits so long, or until another may be the owner. */
+  /** Waits for the given time, or until the assignment may have changed. */
   pause(most: Millis): Promise<void>
 }
 
+/** Sends a request to the owner of a shard, following redirects and retrying until the timeout. */
 export async function forward(
   to: Forwarder,
   { wait = WAIT, repeatable = false }: AskOptions,
@@ -467,14 +513,17 @@ export async function forward(
     mistaken('wait', `wait must be a number of milliseconds, not ${wait}. Using ${WAIT} ms.`)
     return forward(to, { repeatable })
   }
-  /** The owner that the last node named in place of itself. It is followed once, for two may name each other. */
+  /**
+   * The owner that the last node redirected to. Only one redirect is followed, because two nodes
+   * may redirect to each other.
+   */
   let named: HostId | undefined
   let last = to.owner()
   for (let pause = FIRST_PAUSE; ; pause = Math.min(pause * 2, LONGEST_PAUSE)) {
     const left = end - monotonic()
     if (left <= 0) throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
     const owner = to.owner()
-    // A new one may not know of that yet, but soon does.
+    // A new owner may not know of its assignment yet, but soon will, so restart the backoff.
     if (owner !== last) pause = FIRST_PAUSE
     last = owner
     const host = named ?? owner
@@ -497,7 +546,10 @@ export async function forward(
   }
 }
 
-/** @returns undefined where nothing was done, or it may be done again */
+/**
+ * @returns the reply, or undefined if the request can be retried because it was not executed or is
+ *   repeatable
+ */
 async function sent(
   reply: Promise<ShareReply>,
   repeatable: boolean,

@@ -1,6 +1,6 @@
 /**
- * All groups in which the program around this agent takes part: it tells the others of them, hears
- * who else takes part, and answers what participants ask each other.
+ * Manages the shared groups that the local application has joined: publishes them in gossip
+ * metadata, tracks the other participants, and routes requests between participants.
  */
 import type { Address } from '../../base/machine.js'
 import type { Service } from '../../base/rpc.js'
@@ -23,27 +23,33 @@ import type { ShareAsk, ShareReply } from './share-bytes.js'
 import { ShareError } from './share-error.js'
 import { SharedGroup, type GroupHost, type Share, type ShareOptions } from './shared-group.js'
 
-/** The prefix of this service, and its one question. */
+/** The RPC prefix of this service, and its only method. */
 const SHARE = 'share'
 const ASK = `${SHARE}/ask`
 
-/** What shares need of the agent around them. */
+/** What the shared groups need from the agent. */
 export interface ShareHost extends Omit<GroupHost, 'send' | 'look'> {
   ring(): Ring
-  /** The feature level that the ring works at, or will begin with. */
+  /** The ring's feature level, or the level at which the ring will be bootstrapped. */
   features(): number
-  /** What everybody who is there says under a key, this agent included. */
+  /** Returns the value of a metadata key for every present member, including this agent. */
   said(key: string): ReadonlyMap<HostId, Uint8Array>
-  /** @returns why it was refused */
+  /**
+   * Sets or deletes a metadata entry of this agent.
+   * @returns the reason if the entry was rejected
+   */
   publish(key: string, value: Uint8Array | null): string | undefined
   /** Epoch milliseconds by the clocks of most members. */
   time(): number
-  /** Every event of the agent. */
+  /**
+   * Subscribes to all events of the agent.
+   * @returns a function that unsubscribes
+   */
   subscribe(listener: (said: Announcement) => void): () => void
   readonly rpc: Pick<ProgramRpc, 'ask' | 'serve'>
 }
 
-/** A group in which this program takes part, and what the others are told of that. */
+/** A joined group, and the entry that advertises it to the other agents. */
 interface HeldGroup {
   readonly sharing: Sharing
   readonly shared: SharedGroup
@@ -51,12 +57,14 @@ interface HeldGroup {
 
 export class Shares implements Pick<Service, 'answer'> {
   private readonly host: ShareHost
-  /** By name; at most GROUPS_MAX. */
+  /** Keyed by name; at most `GROUPS_MAX`. */
   private readonly groups = new Map<string, HeldGroup>()
-  /** Groups that the program has left, until all their parts are stopped; bounded by what it leaves at a time. */
+  /**
+   * Groups that the application has left but whose shards are still stopping; bounded by the groups
+   * left at the same time.
+   */
   private readonly leaving = new Set<Promise<void>>()
   private looking: NodeJS.Immediate | undefined
-  /** Ends the subscription to the agent's events. */
   private readonly forget: () => void
 
   constructor(host: ShareHost) {
@@ -67,7 +75,11 @@ export class Shares implements Pick<Service, 'answer'> {
     host.rpc.serve(SHARE, this)
   }
 
-  /** @throws {ShareError} @throws {RangeError} for a number of parts that is none */
+  /**
+   * Joins a group.
+   * @throws {ShareError}
+   * @throws {RangeError} if the shard count is invalid
+   */
   share(group: string, options: ShareOptions): Share {
     const { parts } = options
     check(group, parts)
@@ -78,7 +90,7 @@ export class Shares implements Pick<Service, 'answer'> {
     const { host } = this
     const around: GroupHost = {
       ...host,
-      // An agent that keeps nothing may go on under another one.
+      // A getter, because an ephemeral agent may rejoin under a new host ID.
       get hostId() {
         return host.hostId
       },
@@ -103,12 +115,11 @@ export class Shares implements Pick<Service, 'answer'> {
     return shared
   }
 
-  /** The groups that the program takes part in. */
   get here(): readonly SharedGroup[] {
     return [...this.groups.values()].map(({ shared }) => shared)
   }
 
-  /** All parts go to others; resolves when they may have them. */
+  /** Leaves all groups. Resolves once other instances can take over the shards. */
   async close(): Promise<void> {
     this.forget()
     clearImmediate(this.looking)
@@ -120,7 +131,7 @@ export class Shares implements Pick<Service, 'answer'> {
     const ask = method === ASK ? readShareAsk(body) : undefined
     if (ask === undefined) throw new Error(`malformed ${method} request`)
     const held = this.groups.get(ask.group)
-    // The asker takes this program for a participant, which it is no longer or not yet: it is to ask anew.
+    // The requester's view is outdated or ahead: this instance is not a participant. Make it retry.
     if (held === undefined) return shareReplyBytes({ kind: 'elsewhere', owner: '' })
     return shareReplyBytes(await held.shared.answer(ask, by))
   }
@@ -131,7 +142,7 @@ export class Shares implements Pick<Service, 'answer'> {
     return reply
   }
 
-  /** Many events may come at once: they are looked at together. */
+  /** Coalesces a burst of events into one recomputation. */
   private lookSoon(): void {
     this.looking ??= setImmediate(() => {
       this.looking = undefined
@@ -156,7 +167,7 @@ export class Shares implements Pick<Service, 'answer'> {
     }
   }
 
-  /** The participants that are there, in the order in which they joined the group. */
+  /** Returns the present participants, in the order in which they joined the group. */
   private participants(group: string): (Sharing & { readonly hostId: HostId })[] {
     return [...this.host.said(SHARES_FACT)]
       .flatMap(([hostId, bytes]) =>
@@ -173,7 +184,7 @@ export class Shares implements Pick<Service, 'answer'> {
   }
 }
 
-/** Whether the ring or the participants may be others after it. */
+/** Whether an event may have changed the ring or the participants. */
 function concerns({ event, details }: Announcement): boolean {
   if (event !== 'member.facts') return event.startsWith('member.') || event === 'ring.changed'
   const { keys } = details

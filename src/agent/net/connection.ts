@@ -1,7 +1,7 @@
 /**
- * One TCP connection: frames in, frames out within a bound, and one reason at its end. An idle connection with nothing
- * unsent may end without anybody caring. A node can also hold an idle connection to learn at once when the process of the
- * peer ends; then each end has to be reported.
+ * One framed TCP connection, with a bounded send buffer and a single close reason. An ordinary idle
+ * connection closes silently. A liveness connection is kept open while idle to detect the exit of
+ * the peer's process at once, so its close is reported.
  */
 import type { Socket } from 'node:net'
 import { HELD, type Address, type Ending, type Hold, type Millis } from '../../base/machine.js'
@@ -9,15 +9,15 @@ import { errorCodes } from '../../base/thrown.js'
 import { FRAME_LIMIT, FrameReader, frameHeader } from './frames.js'
 import { TurnWriter } from './turn-writer.js'
 
-/** Most bytes that wait for the system to take them: two frames of the largest size, such as a proposal and the record that is chosen. */
+/** Two frames of the maximum size, such as a proposal followed by the chosen record. */
 const UNSENT = 2 * (FRAME_LIMIT + 4)
-/** How long a connection that ends may still send what was written. */
+/** How long a closing connection may keep sending buffered data. */
 const LAST_WORDS: Millis = 1000
 
 export interface ConnectionListener {
   frame(bytes: Uint8Array): void
   oversized(): void
-  /** The memory set aside for a frame that is not whole yet has changed by so many bytes. */
+  /** The memory allocated for an incomplete frame has changed by this many bytes. */
   holds(change: number): void
   /** Called once. */
   ended(why: Ending | 'idle'): void
@@ -28,15 +28,18 @@ export class Connection {
   private readonly socket: Socket
   private readonly writer: TurnWriter
   private readonly listener: ConnectionListener
-  /** A connection that was quiet for so long is closed, unless it is held. */
+  /** Does not apply to liveness connections. */
   private readonly idle: Millis
   private readonly reader = new FrameReader()
-  /** What `ended` is told. */
+  /** The reason reported when the socket closes. */
   private why: Ending | 'idle' = 'lost'
   private lastUse: Millis = performance.now()
-  /** Bytes set aside for a frame that is not whole yet. */
+  /** Memory allocated for an incomplete frame. */
   private room = 0
-  /** Present while this node holds the connection: whether it waits for an answer of the peer, and has ever had one. */
+  /**
+   * Set on this node's own liveness connections: whether a reply is outstanding, and whether one
+   * was ever received.
+   */
   private held: { isWaiting: boolean; wasAnswered: boolean } | undefined
 
   constructor(peer: Address, socket: Socket, idle: Millis, listener: ConnectionListener) {
@@ -59,7 +62,10 @@ export class Connection {
     })
   }
 
-  /** Sends a frame. @returns false if too many bytes wait already: then the connection is dropped */
+  /**
+   * Sends a frame.
+   * @returns false if the send buffer is full, in which case the connection is destroyed
+   */
   send(bytes: Uint8Array): boolean {
     if (this.writer.unsent + bytes.length + 4 > UNSENT) {
       this.drop()
@@ -71,13 +77,15 @@ export class Connection {
     return true
   }
 
-  /** Holds the connection open. Right after a frame was sent: its answer is due within `idle`, and silence may follow. */
+  /**
+   * Makes this a liveness connection. Call it right after sending a frame: the opener expects a
+   * reply within `idle`, after which the connection may stay silent.
+   */
   hold(how: Hold): void {
     if (how === 'own') this.held = { isWaiting: true, wasAnswered: this.held?.wasAnswered ?? false }
     this.socket.setTimeout(how === 'own' ? this.idle : HELD)
   }
 
-  /** Reads bytes that the peer has sent. */
   take(piece: Buffer): void {
     this.lastUse = performance.now()
     if (this.held?.isWaiting === true) {
@@ -94,14 +102,14 @@ export class Connection {
     for (const frame of frames) this.listener.frame(frame)
   }
 
-  /** Ends the connection once what was written went out, or LAST_WORDS are over. */
+  /** Closes the connection after sending buffered data, or after `LAST_WORDS`. */
   end(): void {
     this.writer.flush()
     this.socket.end()
     this.socket.setTimeout(LAST_WORDS, () => this.socket.destroy())
   }
 
-  /** Breaks the connection: what was not sent is lost. */
+  /** Destroys the connection, discarding unsent data. */
   drop(): void {
     this.why = 'lost'
     this.socket.destroy()
@@ -120,8 +128,8 @@ export class Connection {
   }
 
   /**
-   * The peer has closed the connection. Both sides close an idle one after the same time, so the peer may do so shortly
-   * before this node.
+   * Both sides use the same idle timeout, so a close by the peer after a long silence counts as
+   * idle, not as lost.
    */
   private ended(): void {
     if (this.held?.wasAnswered === true) this.why = 'ended'

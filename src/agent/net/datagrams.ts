@@ -1,6 +1,6 @@
 /**
- * The UDP side: numeric addresses in both directions, and counts. A datagram that cannot be sent is
- * a lost one.
+ * The UDP transport, with traffic counters. All addresses are numeric. A datagram that cannot be
+ * sent is treated as lost.
  */
 import type { RemoteInfo, Socket } from 'node:dgram'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,7 +14,7 @@ export class Datagrams {
   receivedBytes = 0
   sent = 0
   sentBytes = 0
-  /** Not handed to the system: no numeric address, or an error of the socket. */
+  /** Datagrams not sent because of an unusable address or a socket error. */
   unsent = 0
   shield: Shield = unshielded
   private socket: Socket
@@ -32,12 +32,11 @@ export class Datagrams {
     this.socket = this.hear(socket)
   }
 
-  /** Whether the socket is open at this port. */
   standsAt(port: number): boolean {
     return isBoundTo(port, this.socket)
   }
 
-  /** Goes on with another socket, after the former one was closed. */
+  /** Switches to a new socket after the previous one was closed. */
   use(socket: Socket): void {
     this.socket = this.hear(socket)
   }
@@ -50,14 +49,14 @@ export class Datagrams {
       const content = this.shield.open(bytes, address)
       if (content !== undefined) this.onDatagram(address, content)
     })
-    // An error of one datagram, such as an unreachable network, is no reason to stop.
+    // Errors such as an unreachable network affect only one datagram.
     socket.on('error', () => {
       this.unsent++
     })
     return socket
   }
 
-  /** Whether its socket can send to an address at all. */
+  /** Whether the address is numeric and of an IP version that the socket supports. */
   sendsTo(to: Address): boolean {
     return this.endpoints.of(to) !== null
   }
@@ -66,7 +65,10 @@ export class Datagrams {
     this.sendSealed(to, this.shield.seal(bytes))
   }
 
-  /** Sends a datagram. @returns whether the same one has arrived at this socket after so long */
+  /**
+   * Sends a datagram.
+   * @returns whether that same datagram arrived at this socket within `after`
+   */
   async comesBack(to: Address, bytes: Uint8Array, after: Millis): Promise<boolean> {
     const { socket } = this
     const sealed = this.shield.seal(bytes)
@@ -92,12 +94,15 @@ export class Datagrams {
       this.sent++
       this.sentBytes += sealed.length
     } catch {
-      // The system has closed the socket: `Upkeep` opens another one before long.
+      // The operating system closed the socket. The listener watchdog will reopen it.
       this.unsent++
     }
   }
 
-  /** A datagram for another process of this host, which may send it at any time; undefined without a numeric address. */
+  /**
+   * Prepares a datagram that another process on this host can send at any later time. Undefined if
+   * the address is unusable.
+   */
   apart(
     to: Address,
     bytes: Uint8Array,
@@ -112,7 +117,7 @@ export class Datagrams {
     try {
       this.socket.close()
     } catch {
-      // It was closed already.
+      // Already closed.
     }
   }
 }

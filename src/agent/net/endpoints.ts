@@ -1,7 +1,7 @@
 /**
- * Addresses as sockets want them. Parsing one costs more than sending to it, so the parsed form is
- * kept; and `dgram` is given a look-up that answers at once, because an address of the protocol is
- * always numeric.
+ * Converts protocol addresses to socket endpoints. Results are cached, because parsing costs more
+ * than sending. Protocol addresses are always numeric, so `dgram` gets a lookup function that skips
+ * DNS.
  */
 import { isIP, isIPv4 } from 'node:net'
 import { joinAddress, readAddress, splitAddress, writeAddress } from '../../base/address.js'
@@ -13,22 +13,25 @@ export interface HostAndPort {
   readonly port: number
 }
 
-/** Addresses whose parsed form is kept: four times the members of a cluster of 1,000. */
+/** Four times the size of a 1,000-node cluster. */
 const KEPT = 4096
-/** What precedes an IPv4 address that a socket of IPv6 reaches (RFC 4291, 2.5.5.2). */
+/** The prefix with which an IPv6 socket addresses IPv4 hosts (RFC 4291, 2.5.5.2). */
 const MAPPED = '::ffff:'
 
 export class EndpointParser {
   private readonly version: 4 | 6
-  /** At most KEPT; all are forgotten when it is full. */
+  /** Bounded by `KEPT`, and cleared when full. */
   private readonly known = new Map<Address, HostAndPort | null>()
 
-  /** @param version of the sockets that will send: one of IPv6 reaches IPv4 by mapped addresses */
+  /**
+   * @param version the IP version of the sending sockets. IPv6 sockets reach IPv4 through mapped
+   *   addresses.
+   */
   constructor(version: 4 | 6) {
     this.version = version
   }
 
-  /** null for what is no numeric address or cannot be reached from here. */
+  /** Returns null if the address is not numeric, or is unreachable with this IP version. */
   of(address: Address): HostAndPort | null {
     const known = this.known.get(address)
     if (known !== undefined) return known
@@ -47,20 +50,23 @@ export class EndpointParser {
 }
 
 /**
- * The IP version of a numeric host. Node's own test compiles a pattern that takes ten times as long as
- * binding a socket.
+ * Avoids Node's `isIP`, whose regular expression takes ten times as long to compile as binding a
+ * socket.
  */
 export function versionOf(host: string): 4 | 6 {
   return host.includes(':') ? 6 : 4
 }
 
-/** The address of a sender as the protocol spells it: mapped IPv4. */
+/** Formats a sender's address for the protocol, converting an IPv4-mapped address to plain IPv4. */
 export function addressFrom(host: string, port: number): Address {
   const inner = host.startsWith(MAPPED) ? host.slice(MAPPED.length) : ''
   return joinAddress(isIPv4(inner) ? inner : host, port)
 }
 
-/** The one spelling that the wire gives back: `[0:0::1]:7946` is `[::1]:7946`. */
+/**
+ * Normalizes an address to the form that the wire codec decodes: `[0:0::1]:7946` becomes
+ * `[::1]:7946`.
+ */
 export function canonical(host: string, port: number): Address {
   const address = addressFrom(host, port)
   if (versionOf(host) === 4) return address
@@ -69,7 +75,7 @@ export function canonical(host: string, port: number): Address {
   return readAddress(new Reader(out.take())) || address
 }
 
-/** Stands in for the system's look-up of names where the host is numeric already. */
+/** A synchronous replacement for `dns.lookup`, for hosts that are already numeric. */
 export function lookupNumeric(
   host: string,
   _options: unknown,

@@ -1,37 +1,35 @@
-/**
- * Cuts a byte stream into frames: four bytes of length, then the bytes. A length over the limit is
- * junk.
- */
+/** Splits a byte stream into frames, each with a four-byte length prefix. */
 import { Gathering } from './gathering.js'
 
-/** Longest frame in bytes, without its length. */
+/** Excludes the length prefix. */
 export const FRAME_LIMIT = 1024 * 1024
 
-/** Bytes of the length before each frame. */
 const HEADER = 4
 
 export class FrameReader {
   private readonly limit: number
-  /** Length and content of the frame that is not whole yet; a frame that comes in one piece is not copied. */
+  /**
+   * Buffers for the current incomplete frame. A frame that arrives within one chunk is not copied.
+   */
   private header = new Gathering(HEADER)
   private content: Gathering | undefined
 
-  /** @param limit longest frame that is taken */
+  /** @param limit the maximum frame size in bytes */
   constructor(limit = FRAME_LIMIT) {
     this.limit = limit
   }
 
-  /** Bytes set aside for a frame of which more is to come. */
+  /** Memory allocated for the current incomplete frame. */
   get room(): number {
     return this.content?.room ?? 0
   }
 
   /**
-   * The frames that are whole now, in order, or 'oversized': then nothing that follows can be
-   * trusted.
+   * Returns the frames that this chunk completes. After 'oversized', the rest of the stream is
+   * unusable.
    */
   push(piece: Buffer): readonly Uint8Array[] | 'oversized' {
-    // Bounded by the piece: a frame takes four bytes at least.
+    // Bounded by the chunk, since each frame takes at least four bytes.
     const frames: Uint8Array[] = []
     for (let offset = 0; offset < piece.length;) {
       if (this.content === undefined) {

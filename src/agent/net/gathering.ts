@@ -1,12 +1,12 @@
 /**
- * Puts together what comes in pieces and was announced with its length. Anybody can announce a length, so
- * memory is set aside only as the bytes come: at most twice as much as has come.
+ * Reassembles a message of known length from chunks. The announced length is untrusted, so memory
+ * is allocated as data arrives, up to twice the amount received.
  */
 
 const NOTHING = Buffer.alloc(0)
 
 export class Gathering {
-  /** Bytes that are awaited; may grow once more is known of it. */
+  /** The expected size. The caller may raise it, for example after parsing a header. */
   size: number
   private bytes = NOTHING
   private fill = 0
@@ -15,7 +15,10 @@ export class Gathering {
     this.size = size
   }
 
-  /** Takes what is still missing from the beginning of a piece. @returns how many bytes that were */
+  /**
+   * Copies the missing bytes from the start of the chunk.
+   * @returns the number of bytes consumed
+   */
   take(piece: Uint8Array): number {
     const some = piece.subarray(0, this.size - this.fill)
     const needed = this.fill + some.length
@@ -25,12 +28,11 @@ export class Gathering {
     return some.length
   }
 
-  /** Bytes set aside for it. */
   get room(): number {
     return this.bytes.length
   }
 
-  /** All of it, once it is here. */
+  /** The message, or undefined while it is incomplete. */
   get whole(): Buffer | undefined {
     return this.fill === this.size ? this.bytes : undefined
   }

@@ -1,7 +1,7 @@
 /**
- * Asks whether a node lives already: at its last address, and where others know it. Two agents start under one
- * identity where a data directory was copied, and the later start would evict the one that works: so the one that
- * comes later ends before it says a word as that node.
+ * Checks whether a node is already running, at its last address or at the one that its peers know.
+ * If a data directory was copied, two agents share an identity, and the later one would evict the
+ * one that works. The later one therefore exits before it gossips under that identity.
  */
 import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -18,27 +18,31 @@ import { connected } from './own-address.js'
 import type { Shield } from './shield.js'
 import type { Wires } from './wires.js'
 
-/** Pings that are sent, and how long each waits for its answer: a node that has moved starts 0.9 s later. */
+/** Together these delay the start of a node that has moved by 0.9 s. */
 const TRIES = 3
 const PATIENCE: Millis = 300
-/** The tag in the place of a sender who is no member. */
+/** A placeholder instance ID for a sender that is not a member. */
 const PASSER_BY = 1
 
-/** Most bytes of an answer that comes by a stream, because the facts of the node take more than a datagram. */
+/** The reply arrives over TCP if the node's metadata does not fit in a datagram. */
 const FRAME = 1_048_576
-/** Most members that are asked: one that answers is enough. */
+/** One reply is enough. */
 const ASKED = 8
-/** A generation before all others: nobody believes it, and whoever knows a later one says so. */
+/** Older than any real generation, so a peer that knows the node replies with the current one. */
 const NO_GENERATION = 1
-/** Seconds since the node of that generation left: longer than anybody remembers it (`tombstoneFloor`). */
+/**
+ * The claimed time since that generation left. It exceeds `tombstoneFloor`, so no peer retains the
+ * update.
+ */
 const AGES = 2 ** 31
 
 type Asking = Pick<Identity, 'hostId' | 'name' | 'address'>
 
 /**
- * Where others know a node to be up; undefined where none of them answers, or the first that does holds it for down.
+ * Returns the identity under which peers see the node as up. Undefined if no peer replies, or the
+ * first reply says that it is down.
  *
- * @param others where members were, when this node last knew them
+ * @param others the last known addresses of members
  */
 export function heldBy(
   others: readonly Address[],
@@ -63,7 +67,7 @@ export function heldBy(
         const told = rumors.find(
           (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
         )
-        // Among those asked may be this node itself, which hears its own question.
+        // Ignore this node's own query, in case it is among the addresses.
         const isAnswer = told?.kind === 'introduction' && told.identity.generation !== NO_GENERATION
         if (isAnswer) end(told)
       },
@@ -72,9 +76,13 @@ export function heldBy(
   })
 }
 
-/** A ping of the node in a generation that is long over: a member answers with the one that it holds. */
+/**
+ * Encodes a gossip update about the node with an obsolete generation, which provokes a reply with
+ * the current one.
+ */
 function outdated(cluster: string, { hostId, name, address }: Asking): Uint8Array {
-  // A member that has not met the node since its own start knows it by this name and address from now on.
+  // Use the real name and address, because a peer that has not seen the node since its own start
+  // will adopt them.
   const place = { address, name, dc: '', rack: '' }
   const identity = identityOf({
     ...{ hostId, generation: NO_GENERATION, tokenCount: 0, tokenDigest: 0 },
@@ -90,9 +98,11 @@ function outdated(cluster: string, { hostId, name, address }: Asking): Uint8Arra
 }
 
 /**
+ * Pings an address from a temporary socket.
+ *
  * @param from the numeric host that this agent is bound to
- * @param onForeign hears that an agent of another cluster lives there
- * @returns who lives there
+ * @param onForeign called if an agent of another cluster replies
+ * @returns the identity of the node at that address, if any
  */
 export function whoLivesAt(
   address: Address,
@@ -126,7 +136,7 @@ export function whoLivesAt(
         end()
       }
     })
-    // The socket is connected, so the system tells it at once where nobody listens (ECONNREFUSED).
+    // A connected UDP socket reports ECONNREFUSED immediately if nothing listens.
     socket.on('error', () => end())
     socket.bind(
       { address: from, exclusive: true },
@@ -135,7 +145,7 @@ export function whoLivesAt(
   })
 }
 
-/** Whether an address that is none of this host leads to this agent all the same, as its public one behind a router does. */
+/** Whether a non-local address is routed to this agent, like its public address behind NAT. */
 export async function leadsBack(address: Address, cluster: string, wires: Wires): Promise<boolean> {
   for (let tries = 0; tries < TRIES; tries++)
     if (await wires.datagrams.comesBack(address, ping(cluster, randomInt(2 ** 32)), PATIENCE))
@@ -143,7 +153,10 @@ export async function leadsBack(address: Address, cluster: string, wires: Wires)
   return false
 }
 
-/** A ping that asks whoever answers for its identity. Only one that names its cluster is told that another one lives there. */
+/**
+ * Encodes a ping that requests the responder's identity. It names the cluster, because only then
+ * does a foreign cluster reply.
+ */
 function ping(cluster: string, seq: number): Uint8Array {
   const out = new Writer(DATAGRAM_MAX)
   const sender = { cluster: markOf(cluster), sender: PASSER_BY, incarnation: 0, digest: 0 }
@@ -160,7 +173,7 @@ function isForeign(bytes: Uint8Array): boolean {
   return !('kind' in message) && message.body.kind === 'foreign'
 }
 
-/** Who sent an answer; undefined where it does not introduce itself. */
+/** Returns undefined if the reply does not include its sender's identity. */
 function answering(bytes: Uint8Array): Identity | undefined {
   const message = decode(bytes, DATAGRAM_MAX)
   if ('kind' in message) return undefined

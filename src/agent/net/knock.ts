@@ -1,13 +1,13 @@
-/** Tries whether an address takes connections. */
+/** Tests whether an address accepts TCP connections. */
 import { connect } from 'node:net'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import type { Knock } from '../../cluster/reports/suspected.js'
 
-/** Longest that a TCP connection may take: longer than a lost SYN takes to be sent again. */
+/** Long enough for one SYN retransmission. */
 const TCP_PATIENCE: Millis = 2000
 
-/** Whether somebody listens there; nothing is said to whoever does. */
+/** Connects and closes without sending any data. */
 export function knockAt(address: Address): Promise<Knock> {
   const parts = splitAddress(address)
   if (parts === undefined) return Promise.resolve('silent')

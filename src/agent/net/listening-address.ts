@@ -1,16 +1,15 @@
-/** A place where an agent listens, and how to listen there again. */
+/** A listening socket that can be checked and reopened. */
 import type { AddressInfo } from 'node:net'
 
 export interface ListeningAddress {
-  /** For people: `UDP 10.0.0.1:7946`, `unix:/run/murmur.sock`. */
+  /** A label for messages, such as `UDP 10.0.0.1:7946` or `unix:/run/murmur.sock`. */
   readonly address: string
-  /** Whether the agent still listens there. */
   stands(): boolean | Promise<boolean>
-  /** Listens there again, after `stands` has said no. @throws why that failed */
+  /** Listens again after `stands` returned false. Rejects if that fails. */
   open(): Promise<unknown>
 }
 
-/** Whether a socket is open at its port, as the system has it. */
+/** Whether the operating system reports the socket as bound to this port. */
 export function isBoundTo(
   port: number,
   socket: { address(): AddressInfo | string | null },
@@ -19,7 +18,7 @@ export function isBoundTo(
     const found = socket.address()
     return typeof found === 'object' && found?.port === port
   } catch {
-    // Its descriptor is closed, or it was never bound.
+    // The descriptor is closed, or was never bound.
     return false
   }
 }

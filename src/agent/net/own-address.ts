@@ -1,7 +1,7 @@
 /**
- * Under which address others are told to reach an agent that is bound to a wildcard: the one from
- * which the kernel would send to its seeds. A host with containers has several, and the first is
- * often a bridge that no other host reaches.
+ * Chooses the address that an agent advertises. For a wildcard bind, that is the source address of
+ * the kernel's route to the seeds. Taking the first interface would often pick a container bridge
+ * that other hosts cannot reach.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
@@ -17,7 +17,7 @@ import type { Resolver } from './seeds.js'
 import { numericHost, type Bound } from './sockets.js'
 
 export interface Interface {
-  /** What the system calls it: eth0, docker0. */
+  /** Such as eth0 or docker0. */
   readonly name: string
   readonly address: string
   readonly family: string
@@ -26,7 +26,7 @@ export interface Interface {
 
 /** Whether an address belongs to this host. */
 export function isHere(host: string): boolean {
-  // All of 127.0.0.0/8 do, though the system lists one.
+  // All of 127.0.0.0/8 is local, although the system lists only one address.
   return (
     isLoopback(host) ||
     Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === host))
@@ -37,18 +37,22 @@ interface Surroundings {
   readonly interfaces: readonly Interface[]
   readonly seeds: readonly string[]
   readonly resolver: Pick<Resolver, 'addresses'>
-  /** The own address from which a host is reached. */
+  /** Returns the local address used to reach a host. */
   readonly sourceOf?: typeof sourceOf
-  /** Is told which address was taken where several fit and no seed decides. */
+  /** Reports the choice if several addresses qualify and no seed decides. */
   readonly say: (text: MessageText) => void
 }
 
-/** Longest wait for the name service, for each seed: an agent must start without it too. */
+/** Per seed. An agent must be able to start without DNS. */
 const PATIENCE: Millis = 1000
-/** Names of bridges and tunnels to containers. Other hosts have the same, and reach nobody here by them. */
+/** Container and VM bridges and tunnels, whose addresses are useless to other hosts. */
 const INNER = /^(docker|br-|virbr|veth|cni|cbr|flannel|cali|lxc|lxd|podman|vmnet|vboxnet|tunl|kube)/
 
-/** The address at which others are told to reach this agent. @throws {OperatorError} where `advertise` names no host */
+/**
+ * Returns the address at which peers should reach this agent.
+ *
+ * @throws {OperatorError} if the host in `advertise` cannot be resolved
+ */
 export async function advertised(
   { advertise, seeds }: Pick<Configuration, 'advertise' | 'seeds'>,
   bound: Pick<Bound, 'host' | 'port' | 'version'>,
@@ -57,7 +61,7 @@ export async function advertised(
 ): Promise<Address> {
   const [host, given] = hostAndPort(advertise)
   const port = given === 0 ? bound.port : given
-  // Whoever sends to a wildcard reaches its own host: of such an address only the port counts.
+  // A wildcard host would send each peer to itself, so only its port is used.
   if (advertise !== '' && !isWildcard(host))
     return canonical(await numericHost(host, 'advertise', bound.version), port)
   const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
@@ -66,12 +70,12 @@ export async function advertised(
   return ownAddress({ ...bound, port }, { interfaces, seeds, resolver, say })
 }
 
-/** Whether a socket that is bound there listens at all addresses of its host. */
+/** Whether binding to this host listens on all interfaces. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-/** Splits an address that the settings have checked. */
+/** Splits an address that has already passed settings validation. */
 export function hostAndPort(address: string): [string, number] {
   const { host, port } = splitAddress(address) ?? { host: address, port: 0 }
   return [host, port]
@@ -85,13 +89,13 @@ export async function ownAddress(
   const family = bound.version === 4 ? 'IPv4' : 'IPv6'
   const outer = interfaces.filter((one) => !one.internal && !isLinkLocal(one.address))
   const ofFamily = outer.filter((one) => one.family === family)
-  // Sockets of IPv6 are reached by IPv4 too, but not the other way round.
+  // IPv6 sockets also accept IPv4, but not the reverse.
   const fits = ofFamily.length > 0 || bound.version === 4 ? ofFamily : outer
   const towards = await sourceTowards(seeds, resolver, bound.version, (host, port) =>
     versionOf(host) > bound.version ? Promise.resolve(undefined) : ask(host, port),
   )
-  // The route to a seed on this host says nothing of how other hosts reach it. Any other source counts, also
-  // where the list of interfaces lacks it, as that of a card that was just switched on.
+  // The route to a local seed is irrelevant to other hosts. Any other source is accepted, even if
+  // the interface list lacks it, as for a card that just came up.
   const inner = interfaces.filter(({ internal }) => internal).map(({ address }) => address)
   if (towards !== undefined && !isLoopback(towards) && !inner.includes(towards))
     return canonical(towards, bound.port)
@@ -153,7 +157,10 @@ async function findCommonIpVersion(
   return counts[4] > counts[6] ? 4 : 6
 }
 
-/** A datagram socket that is connected has the address that the kernel's routes give it. */
+/**
+ * Returns the local address of the kernel's route to a host, by connecting a UDP socket. Undefined
+ * if there is no route.
+ */
 export async function sourceOf(host: string, port: number): Promise<string | undefined> {
   const socket = createSocket(versionOf(host) === 4 ? 'udp4' : 'udp6')
   try {
@@ -167,10 +174,10 @@ export async function sourceOf(host: string, port: number): Promise<string | und
 }
 
 /**
- * Ties a datagram socket to one address, so that the system says what it knows of the way there. Node gives an error to the
- * callback of `connect`, where it is easily taken for success, and else to the listeners of `error`: so none is given.
+ * Connects a UDP socket. No callback is passed to `connect`, so that Node emits a failure as
+ * `error` and the promise rejects.
  *
- * @throws what the system says, such as that it has no route
+ * @throws the system error, for example if there is no route
  */
 export async function connected(socket: Socket, { host, port }: HostAndPort): Promise<void> {
   const done = once(socket, 'connect')

@@ -1,18 +1,17 @@
 /**
- * Bounds the connections of one server. Where one more comes, the one that has been idle for longest is ended:
- * clients that connect and ask nothing keep no client out that asks something.
+ * Limits a server's connections. At the limit, a new connection evicts the one that has been idle
+ * longest, so idle clients cannot lock out active ones.
  */
 export class Seats<Guest extends object> {
-  /** Idle connections that were ended to make room. */
+  /** The number of idle connections evicted so far. */
   vacated = 0
   private readonly most: number
   private readonly end: (guest: Guest) => void
-  /** Idle connections, the one that has been so for longest first; with `busy` at most `most`. */
+  /** Longest idle first. Together with `busy`, bounded by `most`. */
   private readonly idle = new Set<Guest>()
-  /** Bounded likewise. */
+  /** Bounded together with `idle`. */
   private readonly busy = new Set<Guest>()
 
-  /** @param end ends a connection */
   constructor(most: number, end: (guest: Guest) => void) {
     this.most = most
     this.end = end
@@ -22,14 +21,20 @@ export class Seats<Guest extends object> {
     return this.idle.size + this.busy.size
   }
 
-  /** Gives a new connection a seat, as an idle one. @returns false where all others are busy, and it has none */
+  /**
+   * Adds a new connection as idle.
+   * @returns false if the limit is reached and all connections are busy
+   */
   take(guest: Guest): boolean {
     if (this.taken >= this.most && !this.vacate()) return false
     this.idle.add(guest)
     return true
   }
 
-  /** A connection has begun or ended its work. @returns whether it has a seat */
+  /**
+   * Marks a connection as busy or idle.
+   * @returns false if it was not admitted
+   */
   turn(guest: Guest, to: 'busy' | 'idle'): boolean {
     const [from, into] = to === 'busy' ? [this.idle, this.busy] : [this.busy, this.idle]
     if (!from.delete(guest)) return into.has(guest)
@@ -42,7 +47,6 @@ export class Seats<Guest extends object> {
     this.busy.delete(guest)
   }
 
-  /** The idle connections. */
   get free(): readonly Guest[] {
     return [...this.idle]
   }

@@ -1,7 +1,6 @@
 /**
- * Resolves seeds to addresses, again every 30 s: names move, and a name that cannot be resolved now may be
- * later. Node asks the name service in its few threads, which the disk uses too, so one question is asked at
- * a time: a slow name service holds up one thread.
+ * Resolves seeds to addresses, and repeats that every 30 s because DNS records change. Lookups run
+ * one at a time, because they use Node's small thread pool, which disk I/O needs too.
  */
 import { lookup, resolveSrv } from 'node:dns/promises'
 import { splitAddress } from '../../base/address.js'
@@ -10,22 +9,21 @@ import { canonical } from './endpoints.js'
 import { errorText } from '../../base/thrown.js'
 import { srvName } from '../configuration/settings.js'
 
-/** Between two resolutions of all seeds. */
 const AGAIN: Millis = 30_000
-/** The first pause while a seed has no answer; each further one is twice as long, up to AGAIN. */
+/** While a seed fails to resolve, the retry delay doubles from this value up to `AGAIN`. */
 const FIRST_RETRY: Millis = 1000
-/** Between two reports of one seed that cannot be resolved. */
+/** Minimum time between reports about the same unresolvable seed. */
 const SAY_AGAIN: Millis = 60_000
-/** While the name service takes longer than this, the addresses that are known already are handed on. */
+/** While DNS is slow, the addresses resolved so far are published at this interval. */
 const SLOW: Millis = 1000
-/** Most addresses given to the node, which keeps as many seeds. */
+/** Matches the number of seeds that the node keeps. */
 const MOST = 64
 
-/** The name service. */
+/** The DNS lookups that an agent needs. */
 export interface Resolver {
-  /** Numeric addresses of a host. */
+  /** Resolves a host name to its IP addresses. */
   addresses(host: string): Promise<readonly string[]>
-  /** The hosts and ports of an SRV record. */
+  /** Resolves an SRV record to hosts and ports. */
   services(name: string): Promise<readonly { readonly name: string; readonly port: number }[]>
 }
 
@@ -35,31 +33,31 @@ export const systemResolver: Resolver = {
 }
 
 export interface SeedState {
-  /** As it was written down. */
+  /** The seed as configured. */
   readonly seed: string
   readonly addresses: readonly Address[]
-  /** Whether one more is the address of this agent. */
+  /** Whether the seed also resolved to this agent, whose address is omitted from `addresses`. */
   readonly isSelf: boolean
-  /** Why it has no address, undefined when it has. */
+  /** The error of the last lookup, if it failed. */
   readonly problem: string | undefined
 }
 
-/** What became of the seeds without an address of another host. */
+/** Summarizes the seeds that yielded no peer address. */
 export interface Rest {
-  /** One of them is this agent. */
+  /** At least one seed is this agent. */
   readonly self: boolean
-  /** One of them has no address yet. */
+  /** At least one seed is not resolved yet. */
   readonly unresolved: boolean
 }
 
 export interface SeedOptions {
   readonly seeds: readonly string[]
   /**
-   * Whether an address is that of this agent: a seed that resolves to it is left out. It is also told whether a name
-   * stood for the address, other than `localhost`, which each host has.
+   * Whether an address is this agent's, in which case it is omitted. `isNamed` is true if it came
+   * from a DNS name other than `localhost`.
    */
   readonly isSelf: (address: Address, isNamed: boolean) => boolean
-  /** Whether the sockets of this agent can send to an address: those of IPv4 never reach IPv6. */
+  /** Whether this agent's sockets can send to the address. IPv4 sockets cannot reach IPv6. */
   readonly sendsTo: (address: Address) => boolean
   readonly resolver: Resolver
   readonly onAddresses: (addresses: readonly Address[], rest: Rest) => void
@@ -68,11 +66,11 @@ export interface SeedOptions {
 
 export class SeedLookup {
   private readonly options: SeedOptions
-  /** The seeds of the configuration; with those that were added later at most MOST. */
+  /** The configured seeds and those added later. Bounded by `MOST`. */
   private wanted: readonly string[]
-  /** At most one a seed written down. */
+  /** Bounded: one entry per seed. */
   private readonly states = new Map<string, SeedState>()
-  /** When each seed's problem was last told; at most one a seed. */
+  /** Bounded: one entry per seed. */
   private readonly told = new Map<string, Millis>()
   private timer: NodeJS.Timeout | undefined
   private retry = FIRST_RETRY
@@ -83,12 +81,12 @@ export class SeedLookup {
     this.wanted = options.seeds
   }
 
-  /** Resolves all seeds, again and again. The promise resolves after the first time. */
+  /** Starts resolving periodically. The promise resolves after the first round. */
   async start(): Promise<void> {
     if (this.wanted.length > 0) await this.resolveAll()
   }
 
-  /** Adds seeds, and resolves all at once. Beyond MOST the oldest give way: those that are added now are wanted now. */
+  /** Adds seeds and resolves all of them now. Beyond `MOST`, the oldest seeds are dropped. */
   async add(seeds: readonly string[]): Promise<void> {
     const former = this.wanted.filter((seed) => !seeds.includes(seed))
     this.wanted = [...former, ...new Set(seeds)].slice(-MOST)
@@ -121,7 +119,10 @@ export class SeedLookup {
     this.schedule()
   }
 
-  /** @param isEarly whether the name service is still being asked: then only what leads to others is worth telling */
+  /**
+   * @param isEarly whether lookups are still running, in which case an empty result is not
+   *   published
+   */
   private handOn(isEarly: boolean): void {
     const states = this.list()
     const found = new Set(states.flatMap(({ addresses }) => addresses))
@@ -136,7 +137,8 @@ export class SeedLookup {
   private async resolve(seed: string): Promise<SeedState> {
     try {
       const all = await resolvedSeed(seed, this.options.resolver)
-      // Many names have addresses of both families. One that has none within reach keeps them, and the doctor names it.
+      // Drop the addresses of an unusable IP version. If none would remain, keep them, so that the
+      // doctor reports the problem.
       const addresses = all.some(this.options.sendsTo) ? all.filter(this.options.sendsTo) : all
       const isNamed = !isNumeric(seed) && !seed.startsWith('localhost:')
       const others = addresses.filter((address) => !this.options.isSelf(address, isNamed))
@@ -152,10 +154,10 @@ export class SeedLookup {
     }
   }
 
-  /** Numeric seeds are not resolved again. Names are, sooner while one of them has no answer. */
+  /** Numeric seeds need no refresh. Names are refreshed sooner while any of them fails. */
   private schedule(): void {
     if (this.wanted.every((seed) => srvName(seed) === undefined && isNumeric(seed))) return
-    // `add` may have resolved them at the same time, and planned the next time already.
+    // A concurrent `add` may already have set the timer.
     clearTimeout(this.timer)
     const missing = this.list().some(({ problem }) => problem !== undefined)
     const wait = missing ? this.retry : AGAIN
@@ -173,8 +175,9 @@ export class SeedLookup {
 }
 
 /**
- * The addresses of one seed as it is written down. @throws what the name service says where none of
- * its names has any
+ * Resolves one seed to its addresses.
+ *
+ * @throws the DNS error if none of its names resolves
  */
 export async function resolvedSeed(seed: string, resolver: Resolver): Promise<readonly Address[]> {
   const addressesAt = async (host: string, port: number): Promise<readonly Address[]> =>
@@ -184,7 +187,7 @@ export async function resolvedSeed(seed: string, resolver: Resolver): Promise<re
     const parts = splitAddress(seed)
     return parts === undefined ? [] : addressesAt(parts.host, parts.port)
   }
-  // Both bounded by the answer of one SRV question.
+  // Both bounded by the size of one SRV response.
   const found: Address[] = []
   const failures: unknown[] = []
   for (const { name, port } of await resolver.services(service)) {

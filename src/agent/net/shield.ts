@@ -1,33 +1,34 @@
 /**
- * What an agent's packets and connections pass through on their way to its sockets: nothing, or encryption with
- * the keys of its cluster (`src/agent/encryption/`). The node, recordings and the data plane see plain bytes in
- * both cases.
+ * The layer between an agent and its sockets: either a pass-through, or encryption with the
+ * cluster's keys (`src/agent/encryption/`). The node, recordings and the data plane see plaintext
+ * in both cases.
  */
 import { connect, type Socket } from 'node:net'
 import type { Address } from '../../base/machine.js'
 import type { HostAndPort } from './endpoints.js'
 
 export interface Shield {
-  /** A datagram as it is sent. */
+  /** Encodes a datagram for sending. */
   seal(bytes: Uint8Array): Uint8Array
-  /** The same for one that is sent later than others, perhaps by another process. */
+  /** Encodes a datagram that will be sent much later, possibly by another process. */
   sealAlone(bytes: Uint8Array): Uint8Array
-  /** The plain bytes of a datagram that came; undefined: it is dropped. */
+  /** Returns the plaintext of a received datagram, or undefined if it must be dropped. */
   open(bytes: Uint8Array, from: Address): Uint8Array | undefined
   /**
-   * Begins to connect. The socket emits STALE when keys or mode have changed and others will soon refuse
-   * connections like it: its user then opens a new one.
+   * Starts connecting. The socket emits `STALE` if the keys or mode change so that peers will soon
+   * reject it. Its owner should then reconnect.
    */
   connect(to: HostAndPort): Socket
   /**
-   * Takes a connection whose first bytes have come.
-   * @param enter is given the socket itself, or another one that speaks plainly and has said
-   * nothing yet; never called where the connection is refused
+   * Accepts an incoming connection whose first bytes have been read.
+   *
+   * @param enter receives the socket itself, or a decrypting wrapper that has not emitted data yet.
+   *   Not called if the connection is rejected.
    */
   admit(socket: Socket, first: Buffer, enter: (inner: Socket) => void): void
 }
 
-/** The event of a socket that is to be replaced: see `Shield.connect`. */
+/** Emitted by a socket that should be replaced. See `Shield.connect`. */
 export const STALE = 'murmur.stale'
 
 export const unshielded: Shield = {

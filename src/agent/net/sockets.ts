@@ -1,4 +1,4 @@
-/** Binds UDP and TCP on one port number, both or neither. */
+/** Binds UDP and TCP to the same port number. Either both succeed or neither stays open. */
 import { createSocket, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -17,10 +17,10 @@ export interface Bound {
   readonly version: 4 | 6
 }
 
-/** Ports tried where any will do: each has a free TCP port, and somebody else may have its UDP twin. */
+/** With port 0, the system picks a free TCP port whose UDP counterpart may be taken. */
 const TRIES = 16
 
-/** @throws {OperatorError} when the address cannot be bound; then nothing is left open */
+/** @throws {OperatorError} if the address cannot be bound */
 export async function bindSockets(host: string, port: number, settingKey = 'bind'): Promise<Bound> {
   const numeric = await numericHost(host, settingKey)
   for (let left = TRIES; ; left--) {
@@ -31,7 +31,7 @@ export async function bindSockets(host: string, port: number, settingKey = 'bind
       return { udp, tcp, host: numeric, port: chosen, version: versionOf(numeric) }
     } catch (error) {
       await new Promise((resolve) => tcp.close(resolve))
-      // A free TCP port whose UDP twin is taken: only where any port would do is another one tried.
+      // Try another port only if the caller accepts any.
       const another = port === 0 && left > 1 && errorCodes(error).includes('EADDRINUSE')
       if (!another) throw bindFailure(error, 'UDP', joinAddress(host, chosen), settingKey)
     }
@@ -39,10 +39,11 @@ export async function bindSockets(host: string, port: number, settingKey = 'bind
 }
 
 /**
- * Lets a TCP server listen.
+ * Starts listening with a TCP server.
  *
- * @param exclusive whether the port is for this process alone: workers of `node:cluster` else share it, and none finds it taken
- * @returns its port
+ * @param exclusive whether the port is for this process only. Otherwise `node:cluster` workers
+ *   share it and never see a conflict.
+ * @returns the bound port
  * @throws {OperatorError} naming the address and the setting
  */
 export async function listenOn(
@@ -59,7 +60,7 @@ export async function listenOn(
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-/** @throws what the system says, such as EADDRINUSE */
+/** @throws the system error, such as EADDRINUSE */
 export async function listening(server: Server, place: ListenOptions): Promise<void> {
   const done = once(server, 'listening')
   server.listen(place)
@@ -67,14 +68,14 @@ export async function listening(server: Server, place: ListenOptions): Promise<v
 }
 
 /**
- * The numeric address of a host.
+ * Resolves a host to an IP address.
  *
- * @param version of the sockets that are to be reached there: for 4 an address of IPv4 is taken where the host has one
- * @throws {OperatorError} when it has no address
+ * @param version the sockets' IP version. With 4, an IPv4 address is preferred.
+ * @throws {OperatorError} if the host cannot be resolved
  */
 export async function numericHost(host: string, settingKey: string, version = 6): Promise<string> {
   try {
-    // Where the hosts file has ::1 first, `localhost` still is where people and defaults look.
+    // `localhost` means 127.0.0.1 to users and defaults, even if the hosts file lists ::1 first.
     const wantsFour = version === 4 || host.toLowerCase() === 'localhost'
     const four = wantsFour ? await lookup(host, { family: 4 }).catch(() => undefined) : undefined
     return (four ?? (await lookup(host))).address
@@ -90,7 +91,8 @@ export async function numericHost(host: string, settingKey: string, version = 6)
 
 export async function bindUdp(host: string, port: number): Promise<Socket> {
   const udp = createSocket({ type: `udp${versionOf(host)}`, lookup: lookupNumeric })
-  // The look-up answers at once, so the socket may be listening before `bind` returns.
+  // Subscribe first: the lookup is synchronous, so `listening` may be emitted before `bind`
+  // returns.
   const listening = once(udp, 'listening')
   udp.bind({ address: host, port, exclusive: true })
   try {

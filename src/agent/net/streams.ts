@@ -1,7 +1,7 @@
 /**
- * The TCP side: frames to and from peers. A frame goes out on the connection that is open to or from its very
- * address, else on a new one. Idle connections are closed silently; every other ending is told. Lines are kept
- * apart from these: connections that this node holds in order to hear when the peer dies.
+ * The TCP transport, which exchanges frames with peers. A frame reuses the open connection to or
+ * from exactly that address, or opens a new one. Idle connections close silently, and any other
+ * close is reported. Liveness connections, which detect a peer's exit, are kept in a separate pool.
  */
 import type { Server, Socket } from 'node:net'
 import type { Address, Ending, Hold, Millis } from '../../base/machine.js'
@@ -10,29 +10,34 @@ import { addressFrom, type EndpointParser } from './endpoints.js'
 import { unshielded, type Shield } from './shield.js'
 
 /**
- * Most connections at a time, twice what a cluster of 1,000 needs when all of it turns to one node.
- * One more closes one on which nothing was ever said, else the one that has been quiet for longest.
+ * Twice what a 1,000-node cluster needs if every node connects to one. At the limit, a connection
+ * that has sent no frame is evicted first, then the least recently used one.
  */
 export const STREAMS = 2048
 
-/** Most bytes that all connections together set aside for frames that are not whole yet. */
+/** Limit on the memory for incomplete frames, across all connections. */
 export const UNFINISHED = 128 * 1024 * 1024
 
 export interface StreamOptions {
   readonly onFrame: (from: Address, bytes: Uint8Array) => void
   readonly onClosed: (peer: Address, why: Ending) => void
-  /** A connection that was quiet for so long is closed; IDLE where absent. */
+  /** Defaults to `IDLE`. */
   readonly idle?: Millis
-  /** Most connections; STREAMS where absent. */
+  /** Defaults to `STREAMS`. */
   readonly most?: number
-  /** Bytes; UNFINISHED where absent. */
+  /** Defaults to `UNFINISHED`. */
   readonly unfinished?: number
 }
 
-/** Longer than the answers of a push-pull exchange take, and short enough that no connection lies idle for long. */
+/**
+ * Longer than a push-pull exchange takes, but short enough that idle connections do not pile up.
+ */
 const IDLE: Millis = 5000
 
-/** Another user of the port, such as the data plane. @returns whether it has taken the connection */
+/**
+ * Lets another protocol, such as the data plane's, share the port. Returns true if it has taken
+ * over the connection.
+ */
 export type ConnectionClaim = (socket: Socket, first: Buffer) => boolean
 
 export class Streams {
@@ -42,20 +47,25 @@ export class Streams {
   framesOut = 0
   bytesIn = 0
   bytesOut = 0
-  /** Connections ended for an impossible frame length. */
+  /** Connections closed because of an oversized frame length. */
   oversized = 0
-  /** Connections ended because too much was waiting to be sent. */
+  /** Connections closed because their send buffer was full. */
   overflowed = 0
-  /** Connections on which no frame ever came, ended for others. */
+  /** Connections evicted before they had sent a frame. */
   silent = 0
   shield: Shield = unshielded
-  /** By peer, in the order of their last use; with `strangers` at most `most`. */
+  /**
+   * By peer, least recently used first. All three pools together are bounded by the connection
+   * limit.
+   */
   private readonly connections = new Map<Address, Connection>()
-  /** Connections that this node holds, by peer; bounded likewise. */
+  /** By peer. Bounded by the same limit. */
   private readonly lines = new Map<Address, Connection>()
-  /** Connections on which no whole frame has come yet, oldest first; bounded likewise. */
+  /**
+   * Accepted sockets that have not sent a complete frame yet, oldest first. Bounded by the same
+   * limit.
+   */
   private readonly strangers = new Set<Socket>()
-  /** Bytes set aside for frames that are not whole yet. */
   private unfinished = 0
   private readonly server: Server
   private readonly endpoints: EndpointParser
@@ -84,7 +94,7 @@ export class Streams {
     const among = hold === 'own' ? this.lines : this.connections
     const connection = among.get(to) ?? this.connect(to, among)
     if (connection === undefined) {
-      // Told later, as the contract has it: nothing is called back from within an effect.
+      // Reported asynchronously, because an effect handler must not re-enter the driver.
       setImmediate(() => this.options.onClosed(to, 'lost'))
       return
     }
@@ -96,18 +106,18 @@ export class Streams {
     } else this.overflowed++
   }
 
-  /** Begins to connect, through the shield; undefined where the address is not numeric. */
+  /** Starts connecting through the cipher. Returns undefined if the address is unusable. */
   dial(to: Address): Socket | undefined {
     const endpoint = this.endpoints.of(to)
     return endpoint === null ? undefined : this.shield.connect(endpoint)
   }
 
-  /** Shares the port: `claim` is shown the first bytes of each connection, and may take it. */
+  /** `claim` sees the first bytes of each incoming connection and may take it over. */
   share(claim: ConnectionClaim): void {
     this.claim = claim
   }
 
-  /** Lets what was written go out for a moment, then ends everything. */
+  /** Closes all connections, after briefly letting buffered data go out. */
   close(): void {
     this.closing = true
     this.server.close()
@@ -134,7 +144,7 @@ export class Streams {
     })
   }
 
-  /** Waits for the first bytes of a connection, no longer than `idle`. */
+  /** Closes the socket if no data arrives within the idle timeout. */
   private hear(socket: Socket, then: (first: Buffer) => void): void {
     const giveUp = (): unknown => socket.destroy()
     this.strangers.add(socket)
@@ -147,7 +157,7 @@ export class Streams {
     })
   }
 
-  /** Gives a connection to the other user of the port if it claims it, else to gossip. */
+  /** Offers a connection to the interceptor, and otherwise uses it for gossip. */
   private judge(peer: Address, socket: Socket, first: Buffer): void {
     if (this.claim?.(socket, first) === true) this.strangers.delete(socket)
     else this.adopt(peer, socket).take(first)
@@ -195,14 +205,20 @@ export class Streams {
     quietest.drop()
   }
 
-  /** Where frames that are not whole take too much memory, a connection that never sent a whole one is ended first. */
+  /**
+   * Over the memory limit, evicts an anonymous connection or, failing that, the one whose buffer
+   * grew.
+   */
   private hold(change: number, by: Connection): void {
     this.unfinished += change
     const most = this.options.unfinished ?? UNFINISHED
     if (change > 0 && this.unfinished > most && !this.endStranger()) by.drop()
   }
 
-  /** Ends the oldest connection on which no whole frame has come. @returns whether there was one */
+  /**
+   * Closes the oldest connection that has sent no complete frame.
+   * @returns false if there is none
+   */
   private endStranger(): boolean {
     const [longest] = this.strangers
     if (longest === undefined) return false

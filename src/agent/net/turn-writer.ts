@@ -1,24 +1,23 @@
 /**
- * Joins what is written to a socket in one turn of the event loop: a system call costs more than a short message,
- * and more than to copy short parts into one.
+ * Coalesces the writes to a socket within one event loop tick, because a system call costs more
+ * than copying small buffers.
  */
 import type { Socket } from 'node:net'
 
-/** Parts that have at most so many bytes together are copied into one. */
+/** Up to this total size, chunks are concatenated. Larger batches use a vectored write. */
 const COPIED = 64 * 1024
 
 export class TurnWriter {
   private readonly socket: Socket
-  /** Bounded by what its user sends in one turn. */
+  /** Bounded by what the caller writes in one tick. */
   private parts: Uint8Array[] = []
-  /** Bytes of them. */
   private held = 0
 
   constructor(socket: Socket) {
     this.socket = socket
   }
 
-  /** Bytes that the system has not taken yet. */
+  /** Bytes not yet handed to the kernel. */
   get unsent(): number {
     return this.held + this.socket.writableLength
   }
@@ -28,7 +27,7 @@ export class TurnWriter {
     if (this.parts.push(bytes) === 1) setImmediate(() => this.flush())
   }
 
-  /** Sends at once; to be called before the socket is ended. */
+  /** Writes the pending chunks now. Must be called before ending the socket. */
   flush(): void {
     const { parts, held, socket } = this
     this.parts = []

@@ -1,6 +1,5 @@
 /**
- * Listens at a Unix socket, which is a file. The file of a process that was killed stays behind, and nobody
- * answers there: the next server deletes it and makes its own.
+ * Listens on a Unix socket. A socket file left behind by a killed process is deleted and recreated.
  */
 import { once } from 'node:events'
 import { chmod, lstat, rm, stat } from 'node:fs/promises'
@@ -11,10 +10,10 @@ import { OperatorError } from '../failure.js'
 import type { ListeningAddress } from './listening-address.js'
 import { listening } from './sockets.js'
 
-/** The mode of the file says who may connect: the user of the agent and its group. */
+/** Only the agent's user and group may connect. */
 const MODE = 0o660
 
-/** @throws {OperatorError} where it cannot listen there, naming the setting */
+/** @throws {OperatorError} naming the setting, if the socket cannot be created */
 export async function listenAtPath(
   server: Server,
   path: string,
@@ -32,7 +31,10 @@ export async function listenAtPath(
   }
 }
 
-/** A server at a path, for `Upkeep`: it stands as long as the file there is the one that it made. */
+/**
+ * Describes the server for the listener watchdog. It counts as listening while the path still
+ * refers to the file that it created.
+ */
 export function unixPost(server: Server, path: string, settingKey: string): ListeningAddress {
   const fileNow = (): Promise<number> =>
     stat(path).then(
@@ -44,7 +46,8 @@ export function unixPost(server: Server, path: string, settingKey: string): List
     address: `unix:${path}`,
     stands: async () => server.listening && (await own) === (await fileNow()),
     open: async () => {
-      // Closing the server deletes the file at its path, which may be another server's by now.
+      // Check first, because closing the server deletes the file at its path, which may belong to
+      // another server by now.
       if ((await fileNow()) !== 0 && !(await isLeftBehind(path))) throw taken(path, settingKey)
       await listenAtPath(server.close(), path, settingKey)
       own = fileNow()
@@ -52,7 +55,7 @@ export function unixPost(server: Server, path: string, settingKey: string): List
   }
 }
 
-/** A socket at which nobody listens; any other file is somebody's own. */
+/** Whether the path is a socket with no listener. No other file may be deleted. */
 async function isLeftBehind(path: string): Promise<boolean> {
   if (!(await lstat(path)).isSocket()) return false
   const client = connect({ path })

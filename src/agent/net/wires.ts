@@ -1,6 +1,6 @@
 /**
- * The UDP and TCP sockets of one agent. Packets that arrive before the node is connected are dropped, as the
- * network might have done: their senders repeat them.
+ * An agent's UDP and TCP sockets. Packets that arrive before a receiver is set are dropped like any
+ * lost packet, and their senders retry.
  */
 import { isLoopback, joinAddress, splitAddress } from '../../base/address.js'
 import type { Address, Channel, Ending } from '../../base/machine.js'
@@ -20,7 +20,7 @@ export interface Receiver {
 export class Wires {
   readonly datagrams: Datagrams
   readonly streams: Streams
-  /** Bounded: one for datagrams and one for streams. */
+  /** Bounded: one for UDP and one for TCP. */
   readonly posts: readonly ListeningAddress[]
   private receiver: Receiver | undefined
   private readonly bound: Pick<Bound, 'host' | 'port'>
@@ -52,10 +52,11 @@ export class Wires {
   }
 
   /**
-   * Whether an address leads back to these sockets. The name of a host often stands for 127.0.1.1 on that host itself,
-   * and sockets that listen everywhere are there too.
+   * Whether an address refers to these sockets. A host's own name often resolves to 127.0.1.1
+   * locally, which a wildcard bind covers.
    *
-   * @param isNamed whether a name stood for the address: from other hosts the same name leads here, wherever these listen
+   * @param isNamed whether the address came from a DNS name. Other hosts resolve that name to this
+   *   host, so a loopback result counts for any bind address.
    */
   leadsHere(address: Address, isNamed = false): boolean {
     const { host, port } = this.bound
@@ -67,7 +68,7 @@ export class Wires {
     return isHere(place.host)
   }
 
-  /** Lets datagrams and streams pass through a shield from now on. */
+  /** Passes all further datagrams and connections through the cipher. */
   guard(shield: Shield): void {
     this.datagrams.shield = shield
     this.streams.shield = shield

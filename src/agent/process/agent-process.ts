@@ -1,7 +1,7 @@
 /**
- * An agent as a process: events on standard output, SIGTERM drains, SIGINT leaves, a second signal
- * ends it at once, and the exit code says whether it had to give up. SIGHUP has it read its files again,
- * as of other daemons; only where its terminal is gone does it stop.
+ * Runs an agent as a process. Events go to standard output. SIGTERM drains, SIGINT leaves, and a
+ * second signal exits immediately. SIGHUP reloads files, as in other daemons, unless the agent
+ * writes to a terminal, in which case it stops.
  */
 import winston from 'winston'
 import { command, msg } from '../../base/message.js'
@@ -19,29 +19,31 @@ import type { Agent } from '../running.js'
 import { inviting } from '../keys/join-code.js'
 import { tellSystemd } from './systemd.js'
 
-/** How the agent stops at each signal; at SIGHUP only where it wrote to a terminal. */
+/** SIGHUP applies only if standard output is a terminal. */
 const SIGNALS = { SIGTERM: 'drain', SIGHUP: 'drain', SIGINT: 'leave' } as const satisfies Record<
   string,
   StopHow
 >
-/** Of a process that a signal ends before its agent has stopped: 128 and the signal's number, as in a shell. */
+/**
+ * Used if a signal ends the process before the agent has stopped: 128 plus the signal number, as in
+ * a shell.
+ */
 export const EXIT_CODES = { SIGTERM: 143, SIGHUP: 129, SIGINT: 130 } as const
 
 type Signal = keyof typeof SIGNALS
 
-/** What is said at SIGHUP. */
 const AGAIN =
   'SIGHUP: reloading the keyring, the API tokens and the TLS ' +
   'certificate. Other settings need a restart.'
 
 /**
- * Sent when a file reaches the limit on its size (`ulimit -f`). It would end the process; with a handler the
- * write fails instead, as on a full disk.
+ * Raised when a file reaches its size limit (`ulimit -f`). By default it kills the process. With a
+ * handler, the write fails instead, as on a full disk.
  */
 const FILE_LIMIT = 'SIGXFSZ'
 const nothing = (): void => undefined
 
-/** What the process around an agent is asked for; a test puts another in its place. */
+/** The subset of `process` that is used here, so that tests can substitute it. */
 export interface Host {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly stdout: NodeJS.WritableStream
@@ -51,10 +53,12 @@ export interface Host {
   exit(code: number): void
 }
 
-/** What reading the settings found besides their values. */
+/** The warnings and legacy values found while loading the settings. */
 type Hints = Partial<Pick<Extract<Loaded, { kind: 'settled' }>, 'warnings' | 'misread'>>
 
-/** Runs an agent until it is stopped. Gives the exit code; every error was said. */
+/**
+ * Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown.
+ */
 export async function agentProcess(
   configuration: Configuration,
   host: Host = process,
@@ -78,7 +82,8 @@ export async function agentProcess(
       void tellSystemd(agent, host.env, (level, text) => log.say(level, text))
     }
     if (configuration.new) void invite(agent, configuration, host, log)
-    // The log is closed by the time that a program fails late.
+    // Bypasses the log, which is already closed if the application fails after the agent has
+    // stopped.
     const sayLate = (text: string): void => void host.stderr.write(`${text}\n`)
     if (inside !== undefined) await runProgram(inside, agent, sayLate)
     await agent.ended
@@ -94,7 +99,10 @@ export async function agentProcess(
   }
 }
 
-/** The log, which goes to the outputs of the process where its file cannot be written. */
+/**
+ * Opens the log. If its file is not writable, falls back to the standard streams and returns the
+ * failure.
+ */
 function logFor(
   { logFormat: format, logLevel: level, logFile: path, logSize, logAge, logKeep }: Configuration,
   { stdout: out, stderr: err }: Host,
@@ -110,7 +118,10 @@ function logFor(
   }
 }
 
-/** Shows the join code on the terminal alone: it holds the key of the cluster, and a log is read by others. */
+/**
+ * Prints the join token only to a terminal, because it contains the cluster key and logs have other
+ * readers.
+ */
 async function invite(
   agent: Agent,
   { logFormat, kv, ownData }: Pick<Configuration, 'logFormat' | 'kv' | 'ownData'>,
@@ -143,8 +154,8 @@ function sayFailure(log: Log, { code, message, next, steps }: OperatorError): vo
 }
 
 /**
- * The first signal stops the agent; a second one, or one before the agent runs, ends the process at once.
- * The data directory survives that at any moment.
+ * The first signal stops the agent gracefully. A second one, or one during startup, exits
+ * immediately, which the data directory always survives.
  */
 function handleSignals(host: Host, log: Log) {
   let agent: Agent | undefined

@@ -1,10 +1,11 @@
-/** Closes what the start of an agent had opened when a later step fails. */
+/** Cleans up after a failed start. */
 import { errorText } from '../../base/thrown.js'
 
 /**
- * The last step first. One that fails neither keeps the others from closing, nor hides why the agent did not start.
+ * Runs the cleanup steps in reverse order. A failing step neither skips the others nor hides the
+ * original error.
  *
- * @param warn told of each step that failed
+ * @param warn called for each step that fails
  */
 export async function closeOpened(
   steps: readonly (() => Promise<void> | void)[],

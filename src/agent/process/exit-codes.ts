@@ -1,30 +1,30 @@
 /**
- * The exit code of an agent's process, by the code of its failure. 0 is a stop that was asked for, 1
- * a failure that the next start may not meet, 2 a setting that is not valid. Failures that no restart
- * mends have codes of their own, so that a supervisor does not start the agent again
- * (`RestartPreventExitStatus=` of deploy/murmur.service). docs/install.md lists them.
+ * Maps error codes to process exit codes: 0 for a requested stop, 1 for a failure that a restart
+ * may fix, and 2 for invalid settings. Other permanent failures have their own codes, so that a
+ * supervisor does not restart the agent (`RestartPreventExitStatus=` in deploy/murmur.service).
+ * docs/install.md lists them.
  */
 const CODES: Readonly<Record<string, number>> = {
   /** The settings would open the API to other hosts without a token. */
   'api.open': 2,
   'consul.open': 2,
-  /** They contradict each other. */
+  /** The settings contradict each other. */
   'data.twice': 2,
   'ephemeral.directory': 2,
   'ephemeral.rows': 2,
   'keyring.none': 2,
   'storage.unused': 2,
-  /** They would found a second ring. */
+  /** The settings would bootstrap a second ring. */
   'new.again': 2,
   'new.replace': 2,
-  /** The agent would replace itself, with the very disk that is of no use any more. */
+  /** The agent would replace itself while keeping its stale disk. */
   'replace.itself': 2,
   /** The node was removed from the cluster, or replaced. */
   'self.banned': 3,
   /** Another agent has the identity of this data directory. */
   'identity.conflict': 4,
   'identity.in-use': 4,
-  /** The data directory and the settings or the program do not belong together. */
+  /** The data directory is corrupt, or does not match the settings or this version. */
   'data.foreign': 5,
   'data.newer': 5,
   'data.damaged': 5,

@@ -1,6 +1,4 @@
-/**
- * The few events after which an agent must not go on, each as the error that its operator reads.
- */
+/** Builds the operator errors for the few conditions under which an agent must stop. */
 import { command, msg } from '../../base/message.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { Identity } from '../../gossip/identity.js'
@@ -45,11 +43,11 @@ export function inUse(dataDir: string, seen: number, there: Identity): OperatorE
   )
 }
 
-/** The agent that ends may have the directory with the newest rows. */
+/** The agent that exits may be the one with the newest rows. */
 const COMPARE = msg`Keep the agent whose directory was written most recently, and disable the other one's
     service. Do not delete either directory until ${command('doctor')} reports no problems.`
 
-/** @param time epoch milliseconds, perhaps of somebody who tells nonsense */
+/** @param time epoch milliseconds, which may come from a peer and be out of range */
 function timeOf(time: number): string {
   const date = new Date(time)
   return Number.isNaN(date.getTime()) ? 'an unknown time' : date.toISOString().replace(/\.\d+/, '')

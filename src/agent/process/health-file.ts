@@ -1,14 +1,17 @@
-/** Says in a file whether an agent is ready, for whoever watches it without asking its API. */
+/** Writes the agent's readiness to a file, for health checks that do not use the API. */
 import { unlinkSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../base/thrown.js'
 import type { RunningAgent } from '../running.js'
 
-/** Between two writes: far less than the 30 s after which readers take a file for that of a hanging agent. */
+/** Well below the 30 s after which readers consider the agent hung. */
 const EVERY_MS = 2000
 
-/** Keeps the file until the agent has ended, and deletes it then. @param warn told when writes begin to fail */
+/**
+ * Rewrites the file until the agent stops, then deletes it.
+ * @param warn called when writes start failing
+ */
 export async function keepHealthFile(
   path: string,
   { sources, ended }: Pick<RunningAgent, 'sources' | 'ended'>,
@@ -17,7 +20,7 @@ export async function keepHealthFile(
   const over = new AbortController()
   const end = (): void => {
     over.abort()
-    // At once: the process may end in this turn of the event loop.
+    // Synchronously, because the process may exit in this tick.
     remove(path)
   }
   ended.then(end, end)
@@ -30,7 +33,7 @@ export async function keepHealthFile(
     isKept = failure === undefined
     await sleep(EVERY_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
   }
-  // A write may have been under way.
+  // Again, because a write in flight may have recreated the file.
   remove(path)
 }
 
@@ -38,11 +41,11 @@ function remove(path: string): void {
   try {
     unlinkSync(path)
   } catch {
-    // It is gone already, or was never written.
+    // Already deleted, or never written.
   }
 }
 
-/** Replaces the file, so that no reader sees half of it. @returns why that failed; undefined where it did not */
+/** @returns the error message, or undefined on success */
 async function put(path: string, text: string): Promise<string | undefined> {
   try {
     await writeFile(`${path}.new`, text)

@@ -1,6 +1,6 @@
 /**
- * Lets an HTTP server of the program answer its last requests before its agent stops. Their handlers may need what the
- * agent leads, holds and shares.
+ * Shuts down the application's HTTP server gracefully before the agent stops, because request
+ * handlers may depend on the agent's locks, leaderships and shards.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
@@ -8,16 +8,23 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import { monotonic } from '../system/clock.js'
 
-/** Between two looks at what is still open. */
 const SETTLE: Millis = 100
-/** The first request on a new connection has arrived by then. Browsers also open some that they may never use. */
+/**
+ * How long to wait for the first request on a new connection. Browsers open some that they never
+ * use.
+ */
 const FIRST: Millis = 1000
-/** The longest wait until all connections are accepted. */
 const ACCEPTED: Millis = 1000
-/** The longest wait for a connection without a request: a server behind a balancer may keep them for minutes. */
+/**
+ * Caps the wait for an idle keep-alive connection, which a server behind a load balancer may keep
+ * for minutes.
+ */
 const UNUSED: Millis = 5000
 
-/** What is needed of `http.Server` and `https.Server`; Express returns one from `listen`, Fastify has it as `server`. */
+/**
+ * The required subset of `http.Server` and `https.Server`. Express returns one from `listen`, and
+ * Fastify exposes it as `server`.
+ */
 export interface HttpServer {
   prependListener(
     event: 'request',
@@ -28,15 +35,15 @@ export interface HttpServer {
   address(): AddressInfo | string | null
   close(): unknown
   closeIdleConnections(): void
-  /** How long clients may send another request on a connection: an answer tells them. */
+  /** The keep-alive timeout that the server advertises to clients. */
   readonly keepAliveTimeout?: Millis
 }
 
 /**
- * A program in JavaScript may hand in something else, such as the application of Express: at a signal its agent would not
- * stop.
+ * Catches JavaScript callers that pass something else, such as an Express app, which would break
+ * shutdown on a signal.
  *
- * @throws {TypeError} where it is no server
+ * @throws {TypeError} if the argument is not a server
  */
 export function checkServer(server: HttpServer): void {
   const has = (name: keyof HttpServer): boolean => typeof Reflect.get(server, name) === 'function'
@@ -47,19 +54,23 @@ export function checkServer(server: HttpServer): void {
 }
 
 /**
- * Clients need not ask twice, except where the system resets a connection that was not accepted yet. `server.close` would
- * break connections on which a request is just arriving. So each connection ends with an answer that says so, or once the
- * time is over in which its client may use it.
+ * Tracks a server's connections, so that it can shut down without failing requests. `server.close`
+ * would break a connection on which a request is just arriving. Instead, each connection ends with
+ * a `Connection: close` response, or when its keep-alive time is over. Only a connection that the
+ * kernel has not handed over yet can still be reset.
  *
- * @returns closes the server, and resolves once the last request is answered
+ * @returns a function that closes the server, and resolves after the last response
  */
 export function lastRequestsOf(server: HttpServer): () => Promise<void> {
   /**
-   * Answers under way, by connection; bounded by the connections that the server takes. Node tells no end of an answer
-   * that waits behind another one when its connection closes.
+   * Bounded by the server's connections. Grouped by socket, because Node emits no `close` for a
+   * pipelined response when its socket closes.
    */
   const open = new Map<Socket, Set<ServerResponse>>()
-  /** Until when a request may come on a connection; bounded likewise. */
+  /**
+   * The time until which each connection may still receive a request. Bounded by the server's
+   * connections.
+   */
   const usable = new Map<Socket, Millis>()
   let isClosing = false
   const keep = (socket: Socket, time: Millis): void => {
@@ -74,7 +85,8 @@ export function lastRequestsOf(server: HttpServer): () => Promise<void> {
   server.on('connection', (socket) => keep(socket, FIRST))
   server.prependListener('request', ({ headers, socket }, response) => {
     if (isClosing) endConnection(response)
-    // A stream of events has no end to wait for. A client that names another type too may get an ordinary answer.
+    // Do not wait for event streams, which never end. A client that also accepts another type may
+    // get an ordinary response.
     if (/^text\/event-stream[^,]*$/.test(headers.accept ?? '')) return
     if (socket.destroyed) return
     keep(socket, 0)
@@ -84,7 +96,7 @@ export function lastRequestsOf(server: HttpServer): () => Promise<void> {
       answers.delete(response)
       if (answers.size === 0) open.delete(socket)
       const { keepAliveTimeout = 0 } = server
-      // Node takes 0 for no limit.
+      // In Node, 0 means no limit.
       keep(socket, keepAliveTimeout === 0 ? UNUSED : Math.min(keepAliveTimeout, UNUSED))
     })
   })
@@ -95,7 +107,7 @@ export function lastRequestsOf(server: HttpServer): () => Promise<void> {
     await stopped
     while (open.size > 0 || [...usable.values()].some((end) => end > monotonic())) {
       await sleep(SETTLE)
-      // After a standstill, requests that have arrived are read before connections count as unused.
+      // After a process pause, read pending requests before treating connections as idle.
       await turn()
     }
     server.closeIdleConnections()
@@ -103,9 +115,9 @@ export function lastRequestsOf(server: HttpServer): () => Promise<void> {
 }
 
 /**
- * Lets new connections go elsewhere, and leaves the others open. The system resets connections that wait to be accepted, and a turn
- * of the event loop accepts only one. So hardly any may wait from now on: the system ignores further clients, which try again
- * after a second, and are refused.
+ * Stops listening, and leaves existing connections open. Closing the port resets connections in the
+ * accept queue, and Node accepts only one per tick. So the backlog is first shrunk to 1 and
+ * drained. The kernel ignores further clients, which retry after a second and are then refused.
  */
 async function stopListening(server: HttpServer): Promise<void> {
   if (!(server instanceof Server)) return void server.close()
@@ -116,10 +128,10 @@ async function stopListening(server: HttpServer): Promise<void> {
   })
   last.on('error', () => undefined)
   try {
-    // To listen at the same handle again only changes how many may wait.
+    // Listening on the same handle again changes only the backlog.
     last.listen(server, 1)
   } catch {
-    // It does not listen, or another process accepts for it, as with `node:cluster`.
+    // The server is not listening, or another process accepts for it, as with `node:cluster`.
   }
   const latest = monotonic() + ACCEPTED
   await turn()
@@ -131,7 +143,7 @@ async function stopListening(server: HttpServer): Promise<void> {
   Server.prototype.close.call(server)
 }
 
-/** The client sends its next request elsewhere, instead of into a connection that closes at that moment. */
+/** Makes the client send its next request elsewhere, not on a connection that is about to close. */
 function endConnection(response: ServerResponse): void {
   if (!response.headersSent) response.setHeader('connection', 'close')
 }

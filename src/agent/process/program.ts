@@ -1,4 +1,4 @@
-/** A program of the user's own inside an agent that `murmur agent` runs. */
+/** Runs a user's module inside `murmur agent` (the setting `program`). */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { msg, setting } from '../../base/message.js'
@@ -7,10 +7,10 @@ import { AdvisedError } from '../advised-error.js'
 import { OperatorError } from '../failure.js'
 import type { Agent } from '../running.js'
 
-/** The default export of the program's module. */
+/** The default export of the application module. */
 export type AgentProgram = (agent: Agent) => unknown
 
-/** Loads the program at a path. @throws {OperatorError} program.missing */
+/** @throws {OperatorError} program.missing */
 export async function loadProgram(path: string): Promise<AgentProgram> {
   const module = await load(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     const message = `Cannot load the application module ${path}: ${errorText(error)}.`
@@ -31,10 +31,10 @@ export async function loadProgram(path: string): Promise<AgentProgram> {
 }
 
 /**
- * Runs the program once the agent is ready, until the program has done its work or the agent has ended. A
- * program that throws ends the agent too.
+ * Runs the application once the agent is ready, until the application returns or the agent stops.
+ * If the application throws, the agent is stopped.
  *
- * @param sayLate is told of a program that fails after its agent has ended
+ * @param sayLate called if the application fails after the agent has stopped
  * @throws {OperatorError} program.failed
  */
 export async function runProgram(
@@ -46,7 +46,7 @@ export async function runProgram(
     () => true,
     () => false,
   )
-  // `agent.ended` tells why the agent did not get ready.
+  // `agent.ended` reports why the agent did not become ready.
   if (!isReady) return
   const seen = { stopping: false }
   agent.on('agent.stopping', () => (seen.stopping = true))
@@ -70,7 +70,10 @@ export async function runProgram(
   }
 }
 
-/** What a program waits for rejects so when the agent stops: `agent.ended` tells why it did. */
+/**
+ * Pending agent calls reject with these errors when the agent stops. `agent.ended` reports the
+ * cause.
+ */
 function isOfAgent(error: unknown): boolean {
   return error instanceof OperatorError || error instanceof AdvisedError
 }

@@ -1,7 +1,7 @@
 /**
- * Stops the agents of a program at Ctrl-C or SIGTERM, before the process ends. They give back their locks, so other
- * agents can take these at once, and do not have to wait until the failure detector notices the end. Where the program
- * listens to the signal itself, nothing happens here.
+ * Stops embedded agents on Ctrl-C, SIGTERM or SIGHUP before the process exits. They release their
+ * locks, so other agents need not wait for the failure detector. Does nothing if the application
+ * handles the signal itself.
  */
 import { constants } from 'node:os'
 import type { Millis } from '../../base/machine.js'
@@ -11,9 +11,12 @@ import { within } from '../system/deferred.js'
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 type Signal = (typeof SIGNALS)[number]
 
-/** The longest time that an agent has to stop. It gives the work under its locks one second, and its vote to others. */
+/** Covers one second for work under locks to finish, and the handover of the agent's vote. */
 const PATIENCE: Millis = 6000
-/** The longest time that a program has before that, for its last requests: supervisors wait 30 s and more. */
+/**
+ * Time for the application's last requests, before the agent stops. Supervisors usually wait at
+ * least 30 s.
+ */
 const CLOSING: Millis = 10_000
 
 interface Stoppable {
@@ -21,12 +24,15 @@ interface Stoppable {
   stop(how: StopHow): Promise<void>
 }
 
-/** One for the process, also where it has several copies of this library: one of them listens for all. */
+/**
+ * Process-wide state, shared by all installed copies of this library, so that only one of them
+ * handles signals.
+ */
 interface Running {
-  /** The agents that run; bounded by what the program starts. */
+  /** Bounded by the agents that the application starts. */
   readonly agents: Set<Stoppable>
   isStopping: boolean
-  /** Of the copy that listens; undefined where none does. */
+  /** The installed signal listener, if any. */
   listener: ((signal: Signal) => void) | undefined
 }
 
@@ -34,13 +40,13 @@ const RUNNING = Symbol.for('murmuration: running agents')
 const running = runningHere()
 
 /**
- * Stops an agent at the first signal. The process is listened to for as long as one of its agents runs.
+ * Stops the agent on the first signal. The listeners stay installed while any agent runs.
  * @param closeFirst awaited before the agent stops
  */
 export function handOverAtSignals(agent: Stoppable, closeFirst?: () => Promise<void>): void {
   if (running.listener === undefined) {
     running.listener = onSignal
-    // Before all others: a listener of `once` that has been called is no longer counted.
+    // Run first, because a `once` listener that has already fired is no longer counted.
     const emitter: NodeJS.EventEmitter = process
     for (const signal of SIGNALS) emitter.prependListener(signal, onSignal)
   }
@@ -58,9 +64,9 @@ export function handOverAtSignals(agent: Stoppable, closeFirst?: () => Promise<v
 }
 
 function onSignal(signal: Signal): void {
-  // A second signal ends the process at once.
+  // A second signal exits immediately.
   if (running.isStopping) return end(signal)
-  // The program listens too: it decides what becomes of its agents.
+  // The application has its own listener, so it decides how to stop its agents.
   if (process.listenerCount(signal) > 1 + bystanders()) return
   running.isStopping = true
   const all = Promise.all([...running.agents].map((agent) => agent.stop('drain')))
@@ -68,8 +74,9 @@ function onSignal(signal: Signal): void {
 }
 
 /**
- * Listeners of the package `signal-exit`, which many others bring along. They do nothing while anybody else listens, and
- * else end the process; its releases 3 and 4 count them here.
+ * Counts the listeners of `signal-exit`, a common transitive dependency. They act only if no other
+ * listener exists, so they do not count as the application's. Its versions 3 and 4 keep their
+ * counts in these two places.
  */
 function bystanders(): number {
   const counts: unknown[] = [
@@ -84,10 +91,10 @@ function countIn(value: unknown): number {
   return typeof count === 'number' ? count : 0
 }
 
-/** Lets the signal do what it does to a process that does not listen. */
+/** Re-raises the signal with its default action. */
 function end(signal: Signal): void {
   release()
-  // The system spares the first process of a container such signals.
+  // The kernel ignores the default action for PID 1, as in a container.
   if (process.pid === 1) process.exit(128 + constants.signals[signal])
   process.kill(process.pid, signal)
 }

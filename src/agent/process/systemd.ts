@@ -1,7 +1,7 @@
 /**
- * Tells systemd that the agent is ready (`Type=notify`), then again and again that its event loop turns
- * (`WatchdogSec=`). systemd takes datagrams at a Unix socket, which Node cannot send, so its own command
- * `systemd-notify` is run for each of them, for a few milliseconds.
+ * Notifies systemd that the agent is ready (`Type=notify`), and then periodically that its event
+ * loop is alive (`WatchdogSec=`). Node cannot send Unix datagrams, so each notification runs
+ * `systemd-notify`, which takes a few milliseconds.
  */
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,18 +13,18 @@ import type { Agent } from '../running.js'
 
 const run = promisify(execFile)
 
-/** Longest that the command may run: it waits for up to 5 s until systemd has read its datagram. */
+/** The command itself waits up to 5 s for systemd to read its datagram. */
 const PATIENCE_MS = 10_000
 /**
- * Pause after a try that failed, since systemd was busy with a reload or the host short of memory. By the
- * next regular beat systemd might have ended a healthy agent.
+ * A notification can fail while systemd reloads or memory is short. Waiting for the next regular
+ * one could let the watchdog kill a healthy agent.
  */
 const AGAIN_MS = 3000
 
 /**
- * Tells systemd until the agent has ended.
+ * Sends notifications until the agent stops.
  *
- * @param env of a process that has a NOTIFY_SOCKET
+ * @param env must contain NOTIFY_SOCKET
  */
 export async function tellSystemd(agent: Agent, env: Environment, say: Log['say']): Promise<void> {
   const over = new AbortController()
@@ -49,10 +49,10 @@ export async function tellSystemd(agent: Agent, env: Environment, say: Log['say'
   }
 }
 
-/** Tells systemd one thing. @returns why that failed; undefined where it did not */
+/** @returns the error message, or undefined on success */
 async function failureOf(word: string, env: Environment): Promise<string | undefined> {
   try {
-    // Where there is no memory for a process Node throws here, and no promise rejects.
+    // Node throws synchronously if there is no memory to spawn a process.
     await run('systemd-notify', [word], { env, timeout: PATIENCE_MS })
     return undefined
   } catch (error) {
@@ -60,7 +60,10 @@ async function failureOf(word: string, env: Environment): Promise<string | undef
   }
 }
 
-/** Milliseconds between two signs of life: half of what systemd allows (sd_watchdog_enabled(3)). */
+/**
+ * Returns half of the watchdog timeout in milliseconds (sd_watchdog_enabled(3)), or undefined if
+ * the watchdog is off.
+ */
 function beatOf({ WATCHDOG_USEC, WATCHDOG_PID }: Environment): number | undefined {
   const isOurs = WATCHDOG_PID === undefined || Number(WATCHDOG_PID) === process.pid
   const micros = Number(WATCHDOG_USEC)

@@ -1,4 +1,7 @@
-/** What programs tell each other beside shared groups, as bytes: a fact about each, and messages. */
+/**
+ * Wire formats for channels: the metadata entry that describes an application instance, and message
+ * chunks.
+ */
 import {
   beginning,
   checked,
@@ -13,16 +16,15 @@ import {
 import { PIECE_BYTES } from '../../base/rpc.js'
 import { NAME_MAX } from '../../gossip/identity.js'
 
-/** The key of the fact that says what the program around an agent is. */
+/** The metadata entry with the application's URL and open channels. */
 export const PROGRAM_FACT = 'ownProgram'
 
-/** Longest address of a program, in bytes. */
 export const URL_MAX = 2048
-/** Most channels of one program. */
+/** Per application instance. */
 export const CHANNELS_MAX = 64
 
 const OwnProgram = struct({
-  /** Where it answers HTTP; '' where nobody said. */
+  /** The application's HTTP URL, or '' if it has none. */
   url: text(URL_MAX),
   channels: list(text(NAME_MAX), CHANNELS_MAX),
 })
@@ -36,28 +38,27 @@ export function readProgram(bytes: Uint8Array): OwnProgram | undefined {
   return beginning(OwnProgram, bytes)
 }
 
-/** Longest message. */
 export const MESSAGE_MAX: number = 16 * 1024 * 1024
-/** The fields of a part before its bytes take less. */
+/** An upper bound on the fields before a chunk's payload. */
 const HEAD_MAX = 256
-/** Longest part of a message that is sent at a time: what a question holds beside its head. */
+/** A chunk must fit in one RPC request. */
 const PART_MAX = PIECE_BYTES - HEAD_MAX
 
-/** A message, or a part of one; its parts follow each other. */
+/** A whole message, or one of its consecutive chunks. */
 const ChannelPart = struct({
   channel: text(NAME_MAX),
-  /** The host id of the sender. */
+  /** The sender's host ID. */
   from: text(NAME_MAX),
-  /** Tells the messages of one sender apart. */
+  /** The message's sequence number, unique per sender. */
   message: varint,
-  /** Bytes of the message before this part, and of the whole of it. */
+  /** The chunk's byte offset in the message and, below, the message's total size. */
   at: varint,
   size: checked(varint, (size) => size <= MESSAGE_MAX),
   bytes: rest,
 })
 export type ChannelPart = Infer<typeof ChannelPart>
 
-/** A message as questions, in their order. */
+/** Splits a message into encoded chunks, one per RPC request. */
 export function partsOf(message: Omit<ChannelPart, 'at' | 'size'>): readonly Uint8Array[] {
   const size = message.bytes.length
   return Array.from({ length: Math.max(1, Math.ceil(size / PART_MAX)) }, (_, i) => {

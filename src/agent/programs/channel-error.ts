@@ -1,4 +1,4 @@
-/** Why another copy of a program did not take a message: for the program that sent it, with the next step. */
+/** The errors of channels, each with a suggested next step. */
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
 const TROUBLES = {
@@ -13,10 +13,10 @@ const TROUBLES = {
   'channel.closed': [false, 'Open a new channel with `agent.channel` on a running agent.'],
 } as const satisfies AdviceByCode<string>
 
-/** Stable, for programs. */
+/** The stable codes of `ChannelError`. */
 export type ChannelTrouble = keyof typeof TROUBLES
 
-/** A channel that cannot be opened, or a message that another copy did not take. */
+/** Thrown if a channel cannot be opened, or a message was not delivered or handled. */
 export class ChannelError extends AdvisedError<ChannelTrouble> {
   override readonly name = 'ChannelError'
 

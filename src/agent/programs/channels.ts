@@ -1,9 +1,9 @@
 /**
- * What the copies of a program know of each other, and tell each other: where each answers HTTP, and the messages of
- * channels. A fact of each agent names the channels that its program has open, so a message goes to nobody else.
+ * Messaging between the instances of an application. Each agent gossips its application's URL and
+ * open channels, so messages go only to instances that listen.
  *
- * Messages from one copy to another share a connection and are given to the program in the order in which they were
- * sent. A message that gets no answer may have arrived: nothing is sent twice.
+ * Messages from one instance to another share a connection and are delivered in order. Delivery is
+ * at most once: a message without a response may have arrived, and is never resent.
  */
 import { described } from '../../base/described.js'
 import type { Millis } from '../../base/machine.js'
@@ -35,40 +35,44 @@ import {
 import { ChannelError } from './channel-error.js'
 import type { ProgramRpc } from './program-rpc.js'
 
-/** A node, and the program that its agent runs in. */
+/** A node, together with the application instance that embeds its agent. */
 export interface ProgramNode extends Endpoint {
-  /** Where the program answers HTTP; absent where it did not say, or is not there. */
+  /** The application's HTTP URL. Absent if it has published none or is not running. */
   readonly url?: string
 }
 
-/** What a program does with a channel. */
+/** The application's callbacks for a channel. */
 export interface ChannelOptions {
   /**
-   * Takes a message of another copy. Its answer is what this returns, as bytes or a promise of them; it may return nothing.
-   * Messages of one copy come in the order in which it sent them. They wait for earlier answers only while 256 are missing.
+   * Handles a message from another instance. It may return the response as bytes or a promise of
+   * bytes, or return nothing. Messages from one instance arrive in order, and wait for earlier
+   * responses only if 256 are outstanding.
    *
-   * @param from the host id of the sender
+   * @param from the sender's host ID
    */
   answer?(bytes: Uint8Array, from: HostId): unknown
-  /** Another copy is there: also for each that was there before the channel was opened. */
+  /**
+   * Called when another instance opens the channel, and initially for each that already has it
+   * open.
+   */
   joined?(copy: ProgramNode): void
-  /** Another copy is gone, or down. */
+  /** Called when another instance closes the channel, leaves or goes down. */
   left?(copy: ProgramNode): void
 }
 
-/** How a message is sent. */
+/** Options for sending a message. */
 export interface SendOptions {
-  /** The longest wait for the answer, in milliseconds; 15,000 where absent. */
+  /** How long to wait for the response, in milliseconds. Defaults to 15,000. */
   readonly wait?: Millis | undefined
 }
 
-/** What came of a message to one of several copies. */
+/** One instance's result of `sendAll`. */
 export type ChannelReply =
   | { readonly from: ProgramNode; readonly answer: Uint8Array; readonly error?: undefined }
   | { readonly from: ProgramNode; readonly answer?: undefined; readonly error: ChannelError }
 
 /**
- * Messages between the copies of a program.
+ * Messages between the instances of an application.
  *
  * @example
  *   const news = agent.channel('news', { answer: (bytes) => void showToBrowsers(bytes) })
@@ -76,60 +80,69 @@ export type ChannelReply =
  */
 export interface ProgramChannel extends Disposable {
   readonly name: string
-  /** The other copies that have the channel open now. */
+  /** The other instances that currently have the channel open. */
   readonly others: readonly ProgramNode[]
   /**
-   * Sends to one other copy. Resolves with its answer, which is empty where it gives none. @throws {ChannelError}
+   * Sends a message to one instance. Resolves with its response, which is empty if its handler
+   * returns nothing.
    *
-   * @param to a host id
+   * @param to the recipient's host ID
+   * @throws {ChannelError}
    */
   send(to: HostId, bytes: Uint8Array, options?: SendOptions): Promise<Uint8Array>
-  /** Sends to all other copies. Resolves with what came of each. @throws {ChannelError} where it cannot be sent at all */
+  /**
+   * Sends a message to all other instances, and resolves with each one's result.
+   *
+   * @throws {ChannelError} if the message cannot be sent at all
+   */
   sendAll(bytes: Uint8Array, options?: SendOptions): Promise<readonly ChannelReply[]>
   close(): void
 }
 
-/** What channels need of the agent around them. */
 export interface ChannelHost {
   readonly hostId: HostId
   readonly rpc: Pick<ProgramRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
-  /** What everybody who is there says under a key, this agent included. */
+  /** Returns the value of a metadata key for every live member, including this agent. */
   said(key: string): ReadonlyMap<HostId, Uint8Array>
-  /** @returns why it was refused */
+  /** @returns the reason if the entry was rejected */
   publish(key: string, value: Uint8Array | null): string | undefined
   subscribe(listener: Listener): () => void
   warn(text: string): void
 }
 
-/** The prefix of this service, and its one question. That names its receiver: another copy may have the address by now. */
+/**
+ * The RPC service and its only method. The method name ends in the recipient's host ID, because
+ * another instance may have taken over the address.
+ */
 const CHANNEL = 'channel'
 const SEND = `${CHANNEL}/send/`
-/** The code of a refusal where the program does not have the channel open. */
+/** The rejection code if the recipient does not have the channel open. */
 const ABSENT = 'channel.absent'
 
-/** How long an answer is waited for: see `SendOptions`. */
 const WAIT: Millis = 15_000
 /**
- * Most bytes that are under way to one copy: a copy that stands still would fill the memory of all others. A single
- * message may be as long.
+ * Per recipient, so that a paused instance cannot exhaust the memory of all others. A single
+ * message may use the whole limit.
  */
 export const UNANSWERED_MAX: number = MESSAGE_MAX
-/** What a message takes beside its bytes, so that many small ones count too. */
+/** Added to each message's size, so that many small messages count too. */
 const OVERHEAD = 1024
 
-/** Most characters of what `answer` threw: a refusal that no frame holds would end the connection for all messages. */
+/**
+ * Truncates errors thrown by `answer`. An error too large for a frame would close the connection
+ * for all messages.
+ */
 const FAILURE_MAX = 65_536
 
 const NOTHING = new Uint8Array()
 
-/** What another program said of itself. */
+/** Another instance, as described by its metadata. */
 interface OtherProgram {
   readonly node: ProgramNode
   readonly channels: readonly string[]
 }
 
-/** A message whose parts have not all come. */
 interface Unfinished {
   readonly message: number
   readonly parts: Uint8Array[]
@@ -138,13 +151,13 @@ interface Unfinished {
 
 export class Channels implements Service {
   private readonly host: ChannelHost
-  /** By name; at most CHANNELS_MAX. */
+  /** By name. Bounded by `CHANNELS_MAX`. */
   private readonly open = new Map<string, OpenChannel>()
-  /** Bytes under way by host; bounded by the members of the cluster. */
+  /** By recipient. Bounded by the cluster's members. */
   private readonly unanswered = new Map<HostId, number>()
-  /** By sender, the last message that came in parts; at most one of each that is there. */
+  /** By sender. Bounded: one per live member. */
   private readonly unfinished = new Map<HostId, Unfinished>()
-  /** The other programs; undefined: to be looked at anew. Bounded by the members of the cluster. */
+  /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
   private programs: readonly OtherProgram[] | undefined
   private looking: NodeJS.Immediate | undefined
   private readonly forget: () => void
@@ -164,7 +177,7 @@ export class Channels implements Service {
     return this.ownUrl === '' ? undefined : this.ownUrl
   }
 
-  /** @throws {TypeError} where it is no address of HTTP */
+  /** @throws {TypeError} if the value is not an HTTP or HTTPS URL */
   set url(given: string | undefined) {
     const isRight = given === undefined || (/^https?:/.test(given) && URL.canParse(given))
     if (!isRight || utf8Length(given ?? '') > URL_MAX)
@@ -203,7 +216,7 @@ export class Channels implements Service {
     if (this.open.delete(name) && !this.closed) this.publish()
   }
 
-  /** The agent stops. */
+  /** Closes all channels when the agent stops. */
   close(): void {
     this.closed = true
     this.forget()
@@ -211,7 +224,7 @@ export class Channels implements Service {
     for (const channel of this.open.values()) channel.close()
   }
 
-  /** The other programs that have a channel open. */
+  /** Returns the other instances that have the channel open. */
   others(name: string): readonly ProgramNode[] {
     this.programs ??= [...this.host.said(PROGRAM_FACT)].flatMap(([hostId, bytes]) => {
       const node = hostId === this.host.hostId ? undefined : this.host.endpoint(hostId)
@@ -221,7 +234,11 @@ export class Channels implements Service {
     return this.programs.filter(({ channels }) => channels.includes(name)).map(({ node }) => node)
   }
 
-  /** A message as questions that can go to any number of copies. @throws {ChannelError} */
+  /**
+   * Encodes a message as chunks that can be sent to any number of instances.
+   *
+   * @throws {ChannelError}
+   */
   pack(channel: string, bytes: Uint8Array): readonly Uint8Array[] {
     if (!(bytes instanceof Uint8Array))
       throw new TypeError(`A message must be a Uint8Array, not ${described(bytes)}.`)
@@ -252,7 +269,7 @@ export class Channels implements Service {
     }
     this.unanswered.set(to, before + size)
     try {
-      // All are sent at once, so nothing comes between them.
+      // All chunks are sent synchronously, so no other message can come between them.
       const options = { timeout: wait ?? WAIT, lane: CHANNEL }
       const answers = await Promise.all(
         parts.map((part) => this.host.rpc.ask(to, SEND + to, part, options)),
@@ -283,7 +300,7 @@ export class Channels implements Service {
     throw unknownStream(method)
   }
 
-  /** The bytes of a message once its last part has come. */
+  /** Returns the message once its last chunk has arrived, and undefined before that. */
   private whole({ from, message, at, size, bytes }: ChannelPart): Uint8Array | undefined {
     if (at === 0 && bytes.length === size) return bytes
     const begun = at === 0 ? { message, parts: [], length: 0 } : this.unfinished.get(from)
@@ -304,7 +321,7 @@ export class Channels implements Service {
     return this.host.publish(PROGRAM_FACT, value)
   }
 
-  /** Many events may come at once: the program is told of them together. */
+  /** Coalesces a burst of membership events into one round of callbacks. */
   private lookSoon(): void {
     this.programs = undefined
     this.looking ??= setImmediate(() => {
@@ -316,7 +333,10 @@ export class Channels implements Service {
   }
 }
 
-/** What `answer` threw, for the sender: the words of the program, and then those of their cause. */
+/**
+ * Converts an error thrown by `answer` for the sender: its own message, followed by that of its
+ * cause.
+ */
 function failureOf(error: unknown): Error {
   const words = new Set([...(error instanceof Error ? [error.message] : []), errorText(error)])
   words.delete('')
@@ -360,7 +380,7 @@ class OpenChannel implements ProgramChannel {
   readonly name: string
   private readonly options: ChannelOptions
   private readonly all: Channels
-  /** The copies that the program was told of; bounded by the members of the cluster. */
+  /** The instances already reported through `joined`. Bounded by the cluster's members. */
   private known = new Map<HostId, ProgramNode>()
   private closed = false
 
@@ -392,7 +412,7 @@ class OpenChannel implements ProgramChannel {
     )
   }
 
-  /** Takes a message of another copy. */
+  /** Runs the application's handler and validates its response. */
   async answer(bytes: Uint8Array, from: HostId): Promise<Uint8Array> {
     let answer: unknown
     try {
@@ -408,12 +428,12 @@ class OpenChannel implements ProgramChannel {
     return answer
   }
 
-  /** Tells the program who has come and gone. */
+  /** Calls `left` and `joined` for the changes since the last call. */
   look(): void {
     const now = new Map(this.others.map((copy) => [copy.hostId, copy]))
     const before = this.known
     this.known = now
-    // The program may close the channel when it hears of one of them.
+    // A callback may close the channel.
     for (const [hostId, copy] of before)
       if (!this.closed && !now.has(hostId)) tell((gone) => this.options.left?.(gone), copy)
     for (const [hostId, copy] of now)

@@ -1,17 +1,22 @@
-/** Values as JSON, with the binary ones as they are behind it: what sockets send is often both. */
+/**
+ * Encodes a value as JSON followed by its binary parts unchanged, because socket.io messages often
+ * mix both.
+ */
 import { beginning, blob, encoded, list, struct } from '../../base/codec.js'
 import { parsedJson } from '../../base/json.js'
 
-/** A text that begins so stands for binary data, by its number, or for a text that begins so itself. */
+/**
+ * Starts a placeholder, which continues with the index of a binary part. A real string with this
+ * prefix is escaped by doubling it.
+ */
 const MARK = '\0'
 
-/** What the length of a part takes at most. */
 const HEAD = 8
 
-/** How long it may be is the sender's affair. */
+/** The sender enforces the size limit. */
 const Packed = struct({ json: blob(Infinity), binary: list(blob(Infinity), Infinity) })
 
-/** @throws {TypeError} for what JSON does not have either, such as a BigInt */
+/** @throws {TypeError} for values that JSON cannot represent, such as a BigInt */
 export function jsonBytes(value: object): Uint8Array {
   const binary: Uint8Array[] = []
   const json = Buffer.from(JSON.stringify(without(binary, value)))
@@ -19,23 +24,24 @@ export function jsonBytes(value: object): Uint8Array {
   return encoded(Packed, { json, binary }, size)
 }
 
-/** @returns undefined for bytes that are no such value */
+/** @returns undefined if the bytes are malformed */
 export function readJsonBytes(bytes: Uint8Array): unknown {
   const packed = beginning(Packed, bytes)
   if (packed === undefined) return undefined
   const text = Buffer.from(packed.json).toString()
   const value = parsedJson(text)
-  // Most messages are text that can stay as it is.
+  // Most messages have no placeholder.
   if (!text.includes('"\\u0000')) return value
-  // Programs get binary data from socket.io as a Buffer, and so they do from another copy.
+  // Use Buffers, as socket.io does for local binary data.
   const buffers = packed.binary.map((each) => Buffer.from(each))
   return within(buffers, value)
 }
 
 /**
- * A copy with marks in the place of binary data, which are put into `binary`.
+ * Returns a copy with placeholders instead of binary values, which are appended to `binary`.
  *
- * @param isConverted whether `toJSON` gave the value: as in JSON, it is not called again
+ * @param isConverted whether the value came from `toJSON`, which is not called twice, as in
+ *   `JSON.stringify`
  */
 function without(binary: Uint8Array[], value: unknown, isConverted = false): unknown {
   if (typeof value === 'function') return undefined
@@ -53,7 +59,7 @@ function without(binary: Uint8Array[], value: unknown, isConverted = false): unk
   return mapped(value, (each) => without(binary, each))
 }
 
-/** Puts binary data where its marks are. */
+/** Replaces placeholders with their binary values. */
 function within(binary: readonly Uint8Array[], value: unknown): unknown {
   if (typeof value === 'string') {
     if (!value.startsWith(MARK)) return value

@@ -1,6 +1,6 @@
 /**
- * What programs around agents ask each other. It travels over the port of the agent, apart from rows: a question may
- * wait for long, and must keep none of theirs waiting.
+ * RPC between application instances. It uses the agent's port, but separate connections from row
+ * traffic, because a call may take long and must not delay row requests.
  */
 import type { Address } from '../../base/machine.js'
 import { RpcError, type CallOptions, type Rpc, type Service } from '../../base/rpc.js'
@@ -14,22 +14,20 @@ import { deferred, type Deferred } from '../system/deferred.js'
 import type { AgentDataPlane } from '../data/agent-data-plane.js'
 import { rpcOf } from '../data/node-rpc.js'
 
-/** Where the programs are. */
 interface ProgramHosts {
   readonly rpc: Pick<Rpc, 'ask' | 'close'>
   addressOf(hostId: HostId): Address | undefined
-  /** Whether it takes part in the cluster as far as is known here. */
+  /** Whether the host is a live member, in this agent's view. */
   isPresent(hostId: HostId): boolean
-  /** Every event of the agent. */
+  /** Subscribes to all agent events. */
   subscribe(listener: Listener): () => void
   serve(prefix: string, service: Partial<Service>): void
 }
 
 export class ProgramRpc {
   private readonly hosts: ProgramHosts
-  /** Whom questions under way were sent to, and what ends each. Bounded by those who ask. */
+  /** Each call's recipient, and a deferred that fails the call. Bounded by the callers. */
   private readonly asked = new Set<{ readonly to: HostId; readonly end: Deferred<never> }>()
-  /** Ends the subscription to the agent's events. */
   private readonly forget: () => void
 
   constructor(hosts: ProgramHosts) {
@@ -39,19 +37,23 @@ export class ProgramRpc {
     })
   }
 
-  /** Answers all questions that begin with `prefix` and a slash. */
+  /** Handles all methods that begin with `prefix` and a slash. */
   serve(prefix: string, service: Partial<Service>): void {
     this.hosts.serve(prefix, service)
   }
 
-  /** @throws {RpcError} also as soon as the host is down */
+  /**
+   * Sends a request.
+   *
+   * @throws {RpcError} also as soon as the host is marked down
+   */
   async ask(
     to: HostId,
     method: string,
     body: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array> {
-    // One that is down keeps its address.
+    // Check liveness first, because a down member keeps its address.
     const address = this.hosts.isPresent(to) ? this.hosts.addressOf(to) : undefined
     if (address === undefined) throw new RpcError('unreachable', `${to} is not a live member`)
     const asked = { to, end: deferred<never>() }
@@ -69,14 +71,17 @@ export class ProgramRpc {
     return this.hosts.rpc.close()
   }
 
-  /** The connection to a host that died or stands still may stay open: its question would wait for nothing. */
+  /**
+   * The connection to a dead or paused host can stay open, so its calls would otherwise wait until
+   * they time out.
+   */
   private giveUp(): void {
     for (const { to, end } of this.asked)
       if (!this.hosts.isPresent(to)) end.reject(new RpcError('broken', 'the node is down'))
   }
 }
 
-/** A running agent. */
+/** The components of a running agent that application RPC needs. */
 interface AgentAround {
   readonly configuration: Pick<Configuration, 'cluster'>
   readonly node: Node
@@ -99,7 +104,7 @@ export function openProgramRpc(around: AgentAround): ProgramRpc {
     addressOf: (of) => node.addressOf(of),
     isPresent: (of) => node.isPresent(of),
     subscribe: (listener) => around.subscribe(listener),
-    // A data plane takes all connections of the port.
+    // A data plane already receives all RPC connections, so register with it if there is one.
     serve: (prefix, service) =>
       (data ?? { serve: services.add.bind(services) }).serve(prefix, service),
   })

@@ -1,7 +1,8 @@
 /**
- * An adapter for socket.io: rooms, broadcasts, `fetchSockets`, `serverSideEmit` and the rest reach the sockets at all copies
- * of a program, without Redis. socket.io-adapter has the protocol; here its messages are sent, and the failure detector of
- * the agents tells it which copies are gone. A server is named by the first host id of its agent.
+ * A socket.io adapter without Redis: rooms, broadcasts, `fetchSockets`, `serverSideEmit` and the
+ * rest reach the sockets of all application instances. socket.io-adapter implements the protocol.
+ * This module carries its messages over a channel, and reports instances that the failure detector
+ * finds gone. A server's uid is its agent's initial host ID.
  */
 import {
   type Adapter,
@@ -17,18 +18,18 @@ import { ChannelError, type ChannelTrouble } from './channel-error.js'
 import type { ProgramChannel } from './channels.js'
 import { jsonBytes, readJsonBytes } from './json-bytes.js'
 
-/** What is needed of a namespace of socket.io. */
+/** The required subset of a socket.io namespace. */
 interface Namespace {
   readonly name: string
 }
 
 export interface SocketAdapterOptions extends ClusterAdapterOptions {
-  /** The name of the channel; each socket.io server of a program needs one of its own. */
+  /** The channel name. Each socket.io server in an application needs its own. */
   readonly channel?: string
 }
 
 /**
- * For the option `adapter` of a socket.io server.
+ * Creates the value for the `adapter` option of a socket.io server.
  *
  * @example
  *   const io = new Server(httpServer, { adapter: createAdapter(agent) })
@@ -44,29 +45,29 @@ export function createAdapter(
   }
 }
 
-/** Between two warnings of messages that were not taken: there may be many. */
+/** Rate limit for warnings about undelivered messages. */
 const WARNINGS = 60_000
 
-/** A copy that is gone, or went silent, has lost its sockets too. Anything else is worth a word. */
+/** These need no warning: an instance that is gone or unresponsive has lost its sockets too. */
 const USUAL: ReadonlySet<ChannelTrouble> = new Set([
   'channel.absent',
   'channel.unsure',
   'channel.closed',
 ])
 
-/** What the namespaces of a socket.io server share. */
+/** The channel shared by all namespaces of one socket.io server. */
 class SocketServer {
   readonly hostId: string
   private readonly agent: Pick<Agent, 'channel'>
   private readonly name: string
-  /** By namespace; bounded by those of the server. */
+  /** By namespace. Bounded by the server's namespaces. */
   private readonly adapters = new Map<string, AgentAdapter>()
   /**
-   * Where each other server is now: an agent that keeps nothing may go on under another host id. At most one for each copy
-   * that is there.
+   * Each peer server's current host ID, which an ephemeral agent can change. Bounded: one per live
+   * instance.
    */
   private readonly hosts = new Map<string, string>()
-  /** Open while there are namespaces. */
+  /** Open while at least one namespace exists. */
   private channel: ProgramChannel | undefined
   private warnedAt = -WARNINGS
 
@@ -99,14 +100,17 @@ class SocketServer {
   }
 
   remove(adapter: AgentAdapter): void {
-    // `io.adapter` puts another in its place without closing it.
+    // `io.adapter` may have replaced this adapter without closing it.
     if (this.adapters.get(adapter.namespace) === adapter) this.adapters.delete(adapter.namespace)
     if (this.adapters.size > 0) return
     this.channel?.close()
     this.channel = undefined
   }
 
-  /** Sends to one copy, or to all. Nobody waits for the answers: a copy that stands still would delay the others. */
+  /**
+   * Sends to one instance or to all, without awaiting responses, so that a paused instance cannot
+   * delay the others.
+   */
   send(message: object, to?: string): void {
     this.deliver(message, to).catch((error: unknown) => this.tell(error))
   }
@@ -127,7 +131,7 @@ class SocketServer {
   }
 }
 
-/** Members of the cluster are trusted with the rest. */
+/** A shallow check, because cluster members are trusted. */
 function isMessage(read: unknown): read is ClusterMessage {
   return typeof read === 'object' && read !== null && 'nsp' in read && 'type' in read
 }
@@ -143,7 +147,8 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
     this.namespace = namespace.name
     this.server = server
     server.add(this)
-    // Up to 4.8.1 socket.io does not call `init`, which asks for the others and begins the heartbeats.
+    // socket.io up to 4.8.1 does not call `init`, which would discover peers and start the
+    // heartbeats.
     this.publish({ type: MessageType.INITIAL_HEARTBEAT })
   }
 
@@ -152,20 +157,20 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
     this.server.remove(this)
   }
 
-  /** Asks a copy that has come whether it has this namespace. */
+  /** Asks a new instance whether it has this namespace. */
   greet(hostId: string): void {
     const greeting = { type: MessageType.INITIAL_HEARTBEAT, uid: this.uid, nsp: this.namespace }
     this.server.send(greeting, hostId)
   }
 
-  /** Waits no longer for answers of a copy that is gone. */
+  /** Stops waiting for responses from an instance that is gone. */
   forget(uid: string): void {
     this.onMessage({ type: MessageType.ADAPTER_CLOSE, uid, nsp: this.namespace })
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
     this.server.send(message)
-    // The place of a message in a log, from which sockets could catch up: none is kept.
+    // No offset, because there is no message log for connection state recovery.
     return Promise.resolve('')
   }
 

@@ -1,7 +1,7 @@
 /**
- * The files of a recording: FILE is being written, FILE.1, FILE.2 and so on are whole segments, of
- * which the last few are kept. Everything is written in order and in the background, but for the
- * end of the process, which waits for it.
+ * Manages the files of a recording. FILE is the current segment. FILE.1, FILE.2 and so on are
+ * finished segments, of which the latest few are kept. Writes are ordered and asynchronous, except
+ * at process exit.
  */
 import { existsSync, openSync, renameSync, writeSync } from 'node:fs'
 import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises'
@@ -14,7 +14,7 @@ import { errorText } from '../../base/thrown.js'
 import { chmodWhereOpen, PRIVATE_FILE } from '../disk/private-files.js'
 import { headBytes, MAGIC, SNAPSHOT_BYTES, type SegmentHead } from './segment.js'
 
-/** Bytes that may wait for the disk; one that is slower than that ends the recording. */
+/** If more than this is waiting for the disk, recording stops. */
 const WAITING_MAX = SNAPSHOT_BYTES
 
 type Entry =
@@ -24,7 +24,7 @@ type Entry =
 const pack = promisify(deflate)
 
 export class RecordingFiles {
-  /** What the next segment is called once it is whole. */
+  /** The number of this run's first segment. */
   readonly first: number
   private readonly path: string
   private readonly keep: number
@@ -33,7 +33,7 @@ export class RecordingFiles {
   private number = 0
   private position = 0
   private waitingBytes = 0
-  /** Bounded: WAITING_MAX bytes. */
+  /** Bounded by `WAITING_MAX` bytes. */
   private waiting: Entry[] = []
   private working: Promise<void> | undefined
   private failed = false
@@ -46,8 +46,9 @@ export class RecordingFiles {
   }
 
   /**
-   * Puts what an earlier run left aside, under the next number.
-   * @throws {OperatorError} when nothing can be written there, or something else stands there
+   * Opens the files. A recording left by an earlier run is renamed to the next free number.
+   *
+   * @throws {OperatorError} if the path is not writable, or holds a file that is not a recording
    */
   static async open(
     given: string,
@@ -86,7 +87,7 @@ export class RecordingFiles {
     this.enqueue({ kind: 'bytes', bytes }, bytes.length)
   }
 
-  /** Everything that waits is written. */
+  /** Writes everything queued, then closes the file. */
   async close(): Promise<void> {
     await this.working
     await this.handle?.close()
@@ -94,7 +95,7 @@ export class RecordingFiles {
     this.failed = true
   }
 
-  /** The process ends now: writes what still waits, synchronously. */
+  /** Writes everything queued synchronously, for use at process exit. */
   closeNow(): void {
     if (this.failed) return
     this.failed = true
@@ -107,7 +108,7 @@ export class RecordingFiles {
         } else if (fd !== undefined) this.write(fd, entry.bytes)
       }
     } catch {
-      // There is nobody left to tell.
+      // The process is exiting, so the error cannot be reported.
     }
   }
 
@@ -143,19 +144,23 @@ export class RecordingFiles {
       const rest = bytes.length - written
       written += (await handle.write(bytes, written, rest, position + written)).bytesWritten
     }
-    // Only now: closeNow writes what was under way once more, at the same place.
+    // Advance only after the write, so that `closeNow` repeats an unfinished write at the same
+    // offset.
     this.position = position + bytes.length
     this.waiting.shift()
     this.waitingBytes -= entry.kind === 'bytes' ? entry.bytes.length : entry.snapshot.length
   }
 
-  /** The next segment: the former one gets its number for a name. */
+  /**
+   * Renames the current file to its segment number and opens a new one. Returns the new segment's
+   * header.
+   */
   private async turn({ head, snapshot }: Entry & { kind: 'segment' }): Promise<Uint8Array> {
     if (this.number !== head.number) {
       await this.handle?.close()
       this.handle = undefined
       if (this.number > 0) await rename(this.path, `${this.path}.${this.number}`)
-      // Else the end of the process would rename the next file, still empty, over the former one.
+      // Otherwise an exit at this point would rename the new, empty file over the finished segment.
       this.number = 0
       this.handle = await open(this.path, 'w', PRIVATE_FILE)
       this.number = head.number
@@ -165,7 +170,10 @@ export class RecordingFiles {
     return headBytes(head, await pack(snapshot))
   }
 
-  /** `turn` may be under way, and have closed or renamed the former file. If it is open, the end of the process closes it. */
+  /**
+   * The asynchronous `turn` may already have closed or renamed the file. A descriptor left open is
+   * closed by the exit.
+   */
   private turnNow(head: SegmentHead, fd: number | undefined): number {
     if (this.number === head.number && fd !== undefined) return fd
     if (this.number > 0 && existsSync(this.path))
@@ -179,7 +187,10 @@ export class RecordingFiles {
     this.position += writeSync(fd, bytes, 0, bytes.length, this.position)
   }
 
-  /** @param current the number of the segment being written, which counts as one */
+  /**
+   * Deletes old segments.
+   * @param current the number of the segment being written, which counts toward the limit
+   */
   private async prune(current: number): Promise<void> {
     const old = (await numbersOf(this.path)).filter((number) => number <= current - this.keep)
     for (const segment of await segmentsAmong(this.path, old)) await rm(segment, { force: true })
@@ -191,15 +202,19 @@ export class RecordingFiles {
     this.waiting = []
     void this.handle?.close().catch(() => undefined)
     this.handle = undefined
-    // Later: a first segment that is too large fails while whoever is to hear of it is still being made.
+    // Deferred, because an oversized first segment fails while the recorder is still being
+    // constructed.
     queueMicrotask(() => this.onFailure(why))
   }
 }
 
-/** What ends the name of a whole segment. A copy that somebody kept may end in its day, such as 20260301, and is none. */
+/** Excludes date suffixes such as 20260301, which mark a user's own copy. */
 const NUMBER = /^(?!20\d{6}$)[1-9]\d{0,8}$/
 
-/** The numbers that are taken beside FILE, as a rule by whole segments. */
+/**
+ * Returns the numeric suffixes in use next to FILE, sorted. Not every such file is necessarily a
+ * segment.
+ */
 export async function numbersOf(path: string): Promise<number[]> {
   const name = basename(path)
   const names = await readdir(dirname(path))
@@ -211,7 +226,7 @@ export async function numbersOf(path: string): Promise<number[]> {
     .sort((a, b) => a - b)
 }
 
-/** The paths of these numbers, without files that are somebody else's. */
+/** Returns the paths for these numbers, except files that are not recordings. */
 async function segmentsAmong(path: string, numbers: readonly number[]): Promise<string[]> {
   const segments: string[] = []
   for (const each of numbers.map((number) => `${path}.${number}`))
@@ -219,22 +234,28 @@ async function segmentsAmong(path: string, numbers: readonly number[]): Promise<
   return segments
 }
 
-/** Whether it is a device, a pipe or a socket: such are not to be read, renamed or closed to others. */
+/**
+ * Whether the path is a device, pipe or socket, which must not be read, renamed or have its mode
+ * changed.
+ */
 export async function isSpecial(path: string): Promise<boolean> {
   const found = await stat(path).catch(() => undefined)
   return found !== undefined && !found.isFile() && !found.isDirectory()
 }
 
-/** A link stays as it is, such as one to another disk: the segments are beside the file that it leads to. */
+/**
+ * A symlink, for example to another disk, stays in place, and segments are stored next to its
+ * target.
+ */
 async function behindLink(path: string): Promise<string> {
   const found = await lstat(path).catch(() => undefined)
   if (found?.isSymbolicLink() !== true) return path
-  // That file may be missing yet.
+  // Create the target if it does not exist yet.
   await (await open(path, 'a', PRIVATE_FILE)).close()
   return realpath(path)
 }
 
-/** What a file has, by its first bytes. */
+/** Classifies a file by its first bytes. */
 async function contentOf(path: string): Promise<'nothing' | 'recording' | 'other'> {
   const file = await open(path, 'r').catch(() => undefined)
   if (file === undefined) return 'nothing'
@@ -250,7 +271,7 @@ async function contentOf(path: string): Promise<'nothing' | 'recording' | 'other
   }
 }
 
-/** Whether it has zeros alone, as a file may whose machine lost its power before the bytes were on the disk. */
+/** A power failure can leave a file with only zeros. */
 async function isBlank(file: FileHandle): Promise<boolean> {
   const zeros = Buffer.alloc(1024 * 1024)
   const buffer = Buffer.alloc(zeros.length)
@@ -261,7 +282,7 @@ async function isBlank(file: FileHandle): Promise<boolean> {
   }
 }
 
-/** Whether an earlier run left a recording there. Anything else is somebody's file. */
+/** Whether an earlier run left a recording at the path. Throws if another kind of file is there. */
 async function leftBehind(path: string): Promise<boolean> {
   const content = await contentOf(path)
   if (content !== 'other') return content === 'recording'

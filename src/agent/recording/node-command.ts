@@ -1,4 +1,4 @@
-/** The commands of a node as they stand in a recording: checked, for a file may hold anything. */
+/** Validates node commands read from a recording, which is untrusted input. */
 import * as v from 'valibot'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { RingChange } from '../../cluster/intent.js'

@@ -1,7 +1,7 @@
 /**
- * Stands between the driver and the node and writes down every input that reaches the node, with
- * prints of what came of it. In the step itself only a reference is kept: an answer to a ping has
- * left before its step is encoded. What goes wrong here ends the recording, never the agent.
+ * Sits between the driver and the node, and records every input with fingerprints of its effects. A
+ * step only queues a reference and is encoded later, so recording does not delay replies. Any error
+ * stops the recording, never the agent.
  */
 import type { Address, Channel, Effect, Ending, Machine } from '../../base/machine.js'
 import type { Millis, Ticket } from '../../base/machine.js'
@@ -28,19 +28,21 @@ export interface RecorderOptions {
   readonly files: Pick<RecordingFiles, 'first' | 'segment' | 'append' | 'close' | 'closeNow'>
   readonly hostId: string
   readonly name: string
-  /** A segment that is larger is followed by the next. */
+  /** A new segment starts when the current one exceeds this size. */
   readonly segmentBytes: number
   readonly wall: () => number
   readonly now: () => Millis
-  /** Called once, when the recording ends before the agent does. */
+  /** Called once if recording stops before the agent does. */
   readonly onStopped: (why: string) => void
 }
 
-/** Steps are encoded so long after the first of them. */
+/** Delay from the first pending step until encoding starts. */
 const REST = 100
-/** Steps encoded in one turn of the event loop, about a millisecond, beside twice as many as that turn has added. */
+/**
+ * About a millisecond of work. Each tick also encodes twice the number of steps added since the
+ * previous one.
+ */
 const BATCH = 32
-/** Steps that may wait to be encoded. */
 const WAITING_MAX = 50_000
 
 type Effects = readonly Effect<NodeEvent>[]
@@ -60,9 +62,9 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   private hash = new TraceHash(new Uint8Array(HASH_BYTES))
   private number: number
   private segmentSize = 0
-  /** The size at which the segment ends. */
+  /** The size at which the current segment ends. */
   private segmentEnd = 0
-  /** Bounded: WAITING_MAX. */
+  /** Bounded by `WAITING_MAX`. */
   private waiting: Waiting[] = []
   private timer: NodeJS.Timeout | undefined
   private stopped = false
@@ -106,14 +108,14 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     return hashText(this.hash.bytes())
   }
 
-  /** Whatever waits is written, and an orderly end. */
+  /** Writes all pending steps and the end marker. */
   async close(): Promise<void> {
     process.off('exit', this.last)
     this.finish()
     await this.options.files.close()
   }
 
-  /** Ends the recording before the agent ends. */
+  /** Stops recording while the agent keeps running. */
   stop(why: string): void {
     if (this.stopped) return
     this.stopped = true
@@ -122,7 +124,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     this.options.onStopped(why)
   }
 
-  /** As `close`, in the last moment of the process. */
+  /** The synchronous equivalent of `close`. */
   private readonly last = (): void => {
     this.finish()
     this.options.files.closeNow()
@@ -137,7 +139,9 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     clearTimeout(this.timer)
   }
 
-  /** All that takes snapshots runs in here: they refuse what they do not know, and what is too large. */
+  /**
+   * Stops recording if `work` throws. Snapshots throw for unknown types and for oversized state.
+   */
   private attempt(work: () => void): void {
     try {
       if (!this.stopped) work()
@@ -168,7 +172,10 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     return setTimeout(() => this.attempt(work), pause).unref()
   }
 
-  /** Each turn leaves fewer steps than the last, however busy the agent is: a segment can only end when none waits. */
+  /**
+   * Each tick shrinks the backlog however busy the agent is, because a segment can end only when no
+   * step is pending.
+   */
   private work(most: number): void {
     this.encode(most)
     const left = this.waiting.length
@@ -193,7 +200,7 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     this.options.files.append(all)
   }
 
-  /** Nothing waits: the node is as the last step encoded left it. */
+  /** Requires that no step is pending, so that the snapshot matches the last encoded step. */
   private turn(): void {
     const hash = this.hash.bytes()
     this.options.files.append(endBytes(hash))
@@ -218,13 +225,14 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
     this.writer = new TraceWriter()
     this.hash = new TraceHash(hash)
     this.segmentSize = snapshot.length
-    // Where the snapshot alone is as large, a segment has as many bytes of steps: else each would end with its first.
+    // Leave at least as much space for steps as the snapshot takes. Otherwise a large snapshot
+    // would end every segment at its first step.
     this.segmentEnd = Math.max(this.options.segmentBytes, 2 * snapshot.length)
     files.segment(head, snapshot)
   }
 }
 
-/** A program may write its next fact into the same bytes before the step is encoded. */
+/** The application may reuse the buffer before the step is encoded. */
 function withOwnBytes(command: NodeCommand): NodeCommand {
   if (command.kind !== 'publish' || !(command.value instanceof Uint8Array)) return command
   return { ...command, value: new Uint8Array(command.value) }
@@ -232,14 +240,18 @@ function withOwnBytes(command: NodeCommand): NodeCommand {
 
 export interface Opening {
   readonly path: string
-  /** Bytes of a segment, and how many are kept. */
+  /** The segment size in bytes and, below, the number of segments to keep. */
   readonly size: number
   readonly keep: number
   readonly self: { readonly node: Node; readonly hostId: string; readonly name: string }
   readonly log: Log
 }
 
-/** A recorder that writes files; none for a device such as /dev/null. @throws {OperatorError} when it cannot */
+/**
+ * Opens a recorder, or returns undefined if the path is a device such as /dev/null.
+ *
+ * @throws {OperatorError} if the recording cannot be written
+ */
 export async function openRecorder(opening: Opening): Promise<Recorder | undefined> {
   const { path, size, keep, self, log } = opening
   if (await isSpecial(path)) {

@@ -1,6 +1,6 @@
 /**
- * Reads one segment of a recording. What is wrong with the file is one sentence for the operator;
- * a file that a crash cut off is a recording like any other, only shorter.
+ * Reads one segment of a recording. An invalid file produces an operator error. A file truncated by
+ * a crash is still valid, only shorter.
  */
 import { inflateSync } from 'node:zlib'
 import { Reader } from '../../base/bytes.js'
@@ -20,13 +20,13 @@ import {
 } from './segment.js'
 import { TraceReader, type Trace } from './trace.js'
 
-/** How the steps ended. */
+/** How a segment ends. */
 export type End =
-  /** The segment is whole; its trace hash as it was recorded. */
+  /** The segment is complete. `hash` is its recorded trace hash. */
   | { readonly kind: 'whole'; readonly hash: string }
-  /** The agent ended, or is still writing. */
+  /** The file is truncated: the agent crashed, or is still writing. */
   | { readonly kind: 'cut' }
-  /** From here on the bytes are not those that were written. */
+  /** The file is corrupt from this point on. */
   | { readonly kind: 'damaged' }
 
 export type RecordedStep =
@@ -35,7 +35,7 @@ export type RecordedStep =
 
 export class Recording {
   readonly head: SegmentHead
-  /** The node as it was when the segment began. */
+  /** The node's state at the start of the segment. */
   readonly node: Node
   private readonly segment: SegmentReader
   private readonly traces = new TraceReader(isNodeCommand)
@@ -47,9 +47,9 @@ export class Recording {
   }
 
   /**
-   * @param name what the file is called in what is said of it
-   * @param release the version of this program
-   * @throws {OperatorError} when there is nothing to replay
+   * @param name the file name to use in messages
+   * @param release the running version
+   * @throws {OperatorError} if the file cannot be replayed
    */
   static open(bytes: Uint8Array, name: string, release: string): Recording {
     const offset = bodyOffset(bytes, name, release)
@@ -75,7 +75,7 @@ export class Recording {
   }
 }
 
-/** Where the head goes on behind what every version begins with. */
+/** Checks the magic bytes and the format number. Returns the offset of the rest of the header. */
 function bodyOffset(bytes: Uint8Array, name: string, release: string): number {
   if (bytes.length === 0) throw refusal('recording.empty', `${name} is empty`)
   const magic = Buffer.from(MAGIC)
@@ -94,7 +94,7 @@ function inflated(packed: Uint8Array, name: string): Uint8Array {
     return inflateSync(packed, { maxOutputLength: SNAPSHOT_BYTES })
   } catch (error) {
     if (!errorCodes(error).includes('ERR_BUFFER_TOO_LARGE')) throw damaged(name)
-    // A few kilobytes can be inflated to gigabytes.
+    // Guards against decompression bombs.
     const most = `${SNAPSHOT_BYTES / 1024 / 1024} MiB`
     const why = `${name} is invalid: its snapshot exceeds the limit of ${most}`
     throw refusal('recording.too-long', why)

@@ -1,7 +1,7 @@
 /**
- * A segment of a recording: a head that names whose it is and when it begins, a snapshot of the
- * machine at that moment, then one frame a step (length, step, CRC-32), and at an orderly end a
- * frame of length nothing with the trace hash. Each segment can be replayed by itself.
+ * The format of a recording segment: a header with the node and start time, a snapshot of the state
+ * machine, then one frame per step (length, step, CRC-32). A clean end adds a zero-length frame
+ * with the trace hash. Each segment can be replayed on its own.
  */
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
@@ -13,37 +13,37 @@ import { encodeUtf8 } from '../../base/utf8.js'
 /** The first bytes of every segment. */
 export const MAGIC = encodeUtf8('murmur recording\n')
 
-/** Raised when an older program could not read what a newer one wrote. */
+/** Incremented if older versions could not read the new format. */
 export const FORMAT = 1
 
 export const HASH_BYTES = 32
 const HEAD_MAX = 4096
 
-/** Longest snapshot: all of it waits for the disk, and the recording of a longer one has ended. */
+/** A snapshot is buffered in memory until it is written, so a larger one stops the recording. */
 export const SNAPSHOT_BYTES = 16 * 1024 * 1024
 
 const Head = struct({
-  /** The version of the program that wrote it: only the same one decides the same. */
+  /** The version that wrote the segment. Replay is deterministic only with the same version. */
   release: text(255),
   hostId: text(255),
   name: text(255),
-  /** Counts from 1 over all segments of one FILE. */
+  /** The segment number, counted from 1 per FILE. */
   number: varint,
   /** Steps recorded before this segment. */
   steps: varint,
-  /** Epoch milliseconds, and the machine's time, at its beginning. */
+  /** The segment's start in epoch milliseconds and, below, on the machine's clock. */
   wall: as(varint, Math.round, (held) => held),
   now: as(
     varint,
     (now: Millis) => Math.round(now * 1000),
     (held) => held / 1000,
   ),
-  /** The trace hash up to here. */
+  /** The trace hash of all earlier segments. */
   hash: raw(HASH_BYTES),
 })
 export type SegmentHead = Infer<typeof Head>
 
-/** The beginning of a segment. @param packed the snapshot, deflated */
+/** @param packed the deflated snapshot */
 export function headBytes(head: SegmentHead, packed: Uint8Array): Uint8Array {
   const out = new Writer(HEAD_MAX)
   out.raw(MAGIC)
@@ -64,7 +64,7 @@ export function endBytes(hash: Uint8Array): Uint8Array {
   return sealed(Buffer.concat([Uint8Array.of(0), hash]))
 }
 
-/** Followed by the CRC-32 of it all. */
+/** Appends a CRC-32. */
 function sealed(bytes: Uint8Array): Uint8Array {
   const sum = Buffer.alloc(4)
   sum.writeUInt32BE(crc32(bytes))
@@ -75,7 +75,7 @@ function sealed(bytes: Uint8Array): Uint8Array {
 export class TraceHash {
   private hash = createHash('sha256')
 
-  /** @param before the hash up to here */
+  /** @param before the hash at the end of the previous segment */
   constructor(before: Uint8Array) {
     this.hash.update(before)
   }
@@ -84,13 +84,13 @@ export class TraceHash {
     this.hash.update(step)
   }
 
-  /** As of now. */
+  /** Returns the digest of the steps added so far. */
   bytes(): Uint8Array {
     return this.hash.copy().digest()
   }
 }
 
-/** What people compare: 16 hexadecimal digits. */
+/** Returns the first 16 hexadecimal digits, for display. */
 export function hashText(hash: Uint8Array): string {
   return Buffer.from(hash).toString('hex').slice(0, 16)
 }
@@ -98,11 +98,11 @@ export function hashText(hash: Uint8Array): string {
 export type SegmentPiece =
   | { readonly kind: 'step'; readonly bytes: Uint8Array }
   | { readonly kind: 'end'; readonly hash: Uint8Array }
-  /** Nothing more, or the beginning of a piece: a crash ended the file here. */
+  /** The file ends here or within a frame, as after a crash. */
   | { readonly kind: 'cut' }
   | { readonly kind: 'damaged' }
 
-/** The head of a segment, then its pieces, each checked. */
+/** Reads a segment's header and then its frames, verifying each checksum. */
 export class SegmentReader {
   private readonly bytes: Uint8Array
   private offset = 0
@@ -111,7 +111,10 @@ export class SegmentReader {
     this.bytes = bytes
   }
 
-  /** @param offset behind the magic and the format, which the caller has looked at */
+  /**
+   * @param offset the position after the magic bytes and format number, which the caller has
+   *   checked
+   */
   head(
     offset: number,
   ): { readonly head: SegmentHead; readonly packed: Uint8Array } | 'cut' | 'damaged' {
@@ -146,12 +149,15 @@ export class SegmentReader {
     return crc32(this.bytes.subarray(from, to)) === sum
   }
 
-  /** A crash of the whole machine may leave zeros where bytes were still to come. */
+  /** A machine crash can leave zeros in place of unwritten data. */
   private isEmptyFrom(offset: number): boolean {
     return this.bytes.subarray(offset).every((byte) => byte === 0)
   }
 
-  /** Whether the last bytes are an orderly end: then nothing was cut off, whatever the length of a piece says. */
+  /**
+   * If the file ends with a valid end frame, an overlong frame length means corruption, not
+   * truncation.
+   */
   private hasEnd(): boolean {
     const end = this.bytes.length - 4
     const start = end - HASH_BYTES - 1

@@ -1,7 +1,6 @@
 /**
- * One step of a machine as it is recorded: what reached it, when, and a print of each effect, that
- * is its kind, whom or what it concerns and a checksum. The bytes of a step are its identity: a run
- * that is repeated must give the same bytes.
+ * Encodes the steps of a state machine: the input, its time, and a fingerprint of each effect
+ * (kind, target and checksum). A replay must reproduce each step's bytes exactly.
  */
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../../base/bytes.js'
@@ -10,7 +9,7 @@ import { revive } from '../../base/revival.js'
 import { snapshot } from '../../base/snapshot.js'
 import { errorText } from '../../base/thrown.js'
 
-/** What reached the machine. */
+/** One input to the state machine. */
 export type Input<Command> =
   | {
       readonly kind: 'receive'
@@ -23,16 +22,16 @@ export type Input<Command> =
   | { readonly kind: 'closed'; readonly peer: Address; readonly why: Ending }
   | { readonly kind: 'wake' }
 
-/** What an effect is known by afterwards. */
+/** Identifies an effect without storing its content. */
 export interface Print {
   readonly kind: Effect<unknown>['kind']
   /** An address, a key, or the kind of an event. */
   readonly name: string
-  /** CRC-32 of all that it carries. */
+  /** CRC-32 of the effect's content. */
   readonly sum: number
 }
 
-/** The step threw: the machine and its agent ended here. */
+/** The step threw, which stopped the machine and its agent. */
 export type Failed = Readonly<{ kind: 'failed'; why: string }>
 export type StepOutcome = Readonly<{ kind: 'effects'; prints: readonly Print[] }> | Failed
 
@@ -42,9 +41,8 @@ export interface Trace<Command> {
   readonly outcome: StepOutcome
 }
 
-/** A whole frame of a stream, with what came of it. */
+/** Enough for a maximum-size TCP frame and its outcome. */
 const STEP_MAX = 2 * 1024 * 1024
-/** The words of a failure, in bytes. */
 const WORDS_MAX = 4096
 
 const INPUTS = [
@@ -59,7 +57,10 @@ const INPUTS = [
   'ended',
 ] as const
 const EFFECTS = ['send', 'stream', 'persist', 'event'] as const
-/** Set where the time is no whole number of microseconds after the last one. */
+/**
+ * Set if the time is stored as a double, because it is not a whole number of microseconds after the
+ * previous one.
+ */
 const ODD_TIME = 0x80
 
 export function failedBy(thrown: unknown): Failed {
@@ -84,13 +85,16 @@ export function printOf(effect: Effect<{ readonly kind: string }>): Print {
   }
 }
 
-/** Writes the steps of one segment in their order: names and times lean on those before. */
+/**
+ * Encodes the steps of one segment. They must come in order, because strings and times refer to
+ * earlier steps.
+ */
 export class TraceWriter<Command> {
   private readonly out = new Writer(STEP_MAX)
   private readonly names = new Names()
   private readonly clock = new Clock()
 
-  /** undefined: larger than a step can be. */
+  /** Returns undefined if the step exceeds the size limit. */
   write({ now, input, outcome }: Trace<Command>): Uint8Array | undefined {
     const out = this.out.reset()
     const delta = this.clock.delta(now)
@@ -133,7 +137,7 @@ export class TraceWriter<Command> {
   }
 }
 
-/** Reads the steps of one segment in their order; gives undefined where one cannot be read. */
+/** Decodes the steps of one segment in order. `read` returns undefined for a malformed step. */
 export class TraceReader<Command> {
   private readonly names = new Names()
   private readonly clock = new Clock()
@@ -211,11 +215,11 @@ function codeOf(input: Input<unknown>): (typeof INPUTS)[number] {
   }
 }
 
-/** Times in whole microseconds after the last one, as the agent's clock gives them. */
+/** Delta-encodes times in whole microseconds, the resolution of the agent's clock. */
 class Clock {
   private last = 0
 
-  /** undefined: it does not fit, and is to be written in full. */
+  /** Returns undefined if the time cannot be expressed as a delta. */
   delta(now: Millis): number | undefined {
     const micros = Math.round(now * 1000)
     const delta = micros - this.last
@@ -244,22 +248,21 @@ function readDouble(from: Reader): number {
   return double.getFloat64(0)
 }
 
-/** Words remembered: strangers may write from any number of addresses. */
+/** A limit is needed because packets can come from any number of addresses. */
 const NAMES_MAX = 4096
-/** Longest word, in bytes. */
 const WORD_MAX = 1024
 
-/** Stands before a word that is written in full. */
+/** Precedes a string that is written in full. */
 const IN_FULL = 0
 
 /**
- * Words that come again and again, written in full once and by number from then on. Writer and reader of
- * one segment fill the same list, so only the words themselves are in the file.
+ * Interns repeated strings: each is written in full once, then by index. Writer and reader build
+ * the same table, so it is not stored.
  */
 class Names {
-  /** Bounded: NAMES_MAX. */
+  /** Bounded by `NAMES_MAX`. */
   private readonly words: string[] = []
-  /** Bounded likewise. */
+  /** Bounded by `NAMES_MAX`. */
   private readonly numbers = new Map<string, number>()
 
   write(out: Writer, word: string): void {

@@ -1,4 +1,7 @@
-/** All services of the cluster, and the events that tell of their beginnings and ends. */
+/**
+ * The services of the whole cluster, derived from member metadata. Emits `service.up` and
+ * `service.down`.
+ */
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { joinAddress, splitAddress } from '../../base/address.js'
@@ -20,7 +23,7 @@ import type { EventDetails } from '../events/events.js'
 import type { Saying } from '../events/saying.js'
 import { monotonic, wallTime } from '../system/clock.js'
 
-/** From the start of an agent until it has heard of the services beside others. */
+/** Time after startup for gossip to deliver the peers' services. */
 const ACQUAINTED: Millis = 1000
 
 interface CatalogueHost {
@@ -32,37 +35,49 @@ interface CatalogueHost {
   ): void
 }
 
-/** What follows from one state of the member table. */
+/** The catalogue for one state of the member table. */
 interface Seen {
   readonly digest: number
   readonly all: readonly ServiceInstance[]
-  /** By their names in lower case. */
+  /** Keyed by lowercase service name. */
   readonly named: ReadonlyMap<string, readonly ServiceInstance[]>
-  /** The host of each node by its name in lower case; '' for one that is down, and for `eu` above `db.eu`. */
+  /**
+   * Each node's host, by lowercase name. '' for a node that is down, and for a parent domain such
+   * as `eu` of `db.eu`.
+   */
   readonly hosts: ReadonlyMap<string, string>
-  /** The asked agent itself, and all datacenters that it knows. */
+  /** This agent's name and datacenter, and all datacenters that it knows. */
   readonly self: { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
 }
 
 export class Catalogue {
   private readonly host: CatalogueHost
-  /** Kept until the member table changes: names are asked for often. */
+  /** Cached until the member table changes, because lookups are frequent. */
   private seen: Seen | undefined
-  /** Each row of the member table when events were last told, and how many services they had; bounded by the table. */
+  /**
+   * Each member's state when events were last emitted, by member index. Bounded by the member
+   * table.
+   */
   private readonly told: { facts: Facts; state: MemberState; services: Seen['all'] }[] = []
   private count = 0
   private looking: NodeJS.Immediate | undefined
-  /** Grows with each change that readers of the catalogue wait for; begins with the time, so that no two runs share one. */
+  /**
+   * The index for blocking queries, incremented on each change. It starts from the current time, so
+   * that runs do not share values.
+   */
   version: number = Math.floor(wallTime() / 1000)
   private readonly changes = new EventEmitter().setMaxListeners(0)
-  /** Before it resolves, a balancer would take what this agent has not heard of yet for gone. */
+  /**
+   * Queries wait for this. Otherwise a load balancer would treat services that gossip has not
+   * delivered yet as gone.
+   */
   readonly acquainted: Promise<void> = sleep(ACQUAINTED, undefined, { ref: false })
 
   constructor(host: CatalogueHost) {
     this.host = host
   }
 
-  /** Resolves at the next change, after a span, or when the caller is gone. */
+  /** Resolves on the next change, on timeout, or when the signal aborts. */
   async changed(wait: Millis, signal: AbortSignal): Promise<void> {
     const ends = anySignal([signal, AbortSignal.timeout(wait)])
     await once(this.changes, 'change', { signal: ends }).catch(() => undefined)
@@ -76,24 +91,23 @@ export class Catalogue {
     return this.look().self
   }
 
-  /** The instances of a service. @param name in any case */
+  /** @param name the service name, in any case */
   named(name: string): readonly ServiceInstance[] {
     return this.look().named.get(name.toLowerCase()) ?? []
   }
 
-  /** The host of a node; '' while it is down, and undefined where there is none. */
+  /** Returns a node's host, '' if the node is down, or undefined if it is unknown. */
   hostOf(node: string): string | undefined {
     return this.look().hosts.get(node.toLowerCase())
   }
 
-  /** Something was said of a member. */
   hear({ event, details }: Saying): void {
     const { keys } = details
     const isOfServices =
       event === 'member.facts'
         ? Array.isArray(keys) && (keys.includes(SERVICES_FACT) || keys.includes(UNWELL_FACT))
         : event.startsWith('member.') && this.count > 0
-    // Many members may come and go in one turn.
+    // Coalesce the member events of one tick.
     if (isOfServices) this.looking ??= setImmediate(() => this.tell())
   }
 
@@ -113,7 +127,7 @@ export class Catalogue {
       const labels = name.toLowerCase().split('.')
       for (const above of labels.map((_, i) => labels.slice(i).join('.')))
         hosts.set(above, hosts.get(above) ?? '')
-      // One that is down may have left its name to another.
+      // A live node takes precedence over a down node with the same name.
       if (liveness !== 'down') hosts.set(labels.join('.'), splitAddress(address)?.host ?? '')
     }
     const { name = '', dc = '' } = view.members.find(({ self }) => self) ?? {}
@@ -128,7 +142,7 @@ export class Catalogue {
     const { table } = this.host.node()
     const before: ServiceInstance[] = []
     const after: ServiceInstance[] = []
-    // Only rows that have changed are read: among a thousand members all of them would take milliseconds.
+    // Decode only the members that changed. Decoding a thousand would take milliseconds.
     for (let row = 0; row < Math.max(table.end, this.told.length); row++) {
       const held = this.told[row]
       const facts = table.has(row) ? table.facts(row) : noFacts

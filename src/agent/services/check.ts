@@ -1,27 +1,26 @@
-/** Asks a service whether it works, by HTTP or by a command. Whatever a check does, it ends in time and takes little. */
+/** Runs HTTP and command health checks, with limits on time and output. */
 import { spawn } from 'node:child_process'
 import { get as getPlain } from 'node:http'
 import { get as getSecure } from 'node:https'
 import type { Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
 
-/** What a check says. */
 export interface CheckResult {
   readonly ok: boolean
-  /** The beginning of what it wrote, in one line. */
+  /** The start of the check's output, on one line. */
   readonly words: string
 }
 
-/** What is kept of an answer; the rest is read and dropped, or the check would wait for ever. */
+/** Further output is read and discarded, or the check would block on a full pipe. */
 const KEPT = 1024
-/** A longer page is not read to its end: it may have none. */
+/** Reading stops here, because the response may be endless. */
 const PAGE_MOST = 1024 * 1024
 
 /**
- * Asks for a page.
+ * Requests the URL. Statuses 200 to 399 pass, and so does 429, which only means that the service is
+ * busy.
  *
- * @param url answers from 200 to 399 are well, and 429, which says that there is much to do
- * @param signal ends it before its time
+ * @param signal cancels the check
  */
 export function checkHttp(
   url: string,
@@ -31,7 +30,8 @@ export function checkHttp(
   if (!URL.canParse(url)) return Promise.resolve({ ok: false, words: `GET ${url}: invalid URL` })
   return new Promise((resolve) => {
     const headers = { 'user-agent': 'murmur-check', connection: 'close' }
-    // A certificate names no address, and whether a server works does not depend on who has signed for it.
+    // The certificate is not verified: it would not name the IP address, and health does not depend
+    // on its issuer.
     const request = url.startsWith('https:')
       ? getSecure(url, { agent: false, headers, rejectUnauthorized: false })
       : getPlain(url, { agent: false, headers })
@@ -46,7 +46,7 @@ export function checkHttp(
       resolve({ ok: ok && !isLate, words: `GET ${url}: ${why}`.trim() })
     }
     request.on('error', (error) => say(false, errorText(error)))
-    // Without a listener Node closes such a connection, and tells nobody.
+    // Without this listener, Node closes an upgraded connection without any event.
     request.on('upgrade', ({ statusCode }, socket) => {
       socket.destroy()
       say(false, String(statusCode))
@@ -68,23 +68,26 @@ export function checkHttp(
   })
 }
 
-/** The exit codes of Nagios: 0 is well, and 1 a warning, with which a service still works. */
+/** As in Nagios: 0 is OK, and 1 is a warning with which the service still works. */
 const WELL: readonly (number | null)[] = [0, 1]
 
-/** Runs a command of the shell. What it has begun ends with it. @param signal ends it before its time */
+/**
+ * Runs a shell command, and kills any processes that it leaves behind.
+ * @param signal cancels the check
+ */
 export function checkCommand(
   command: string,
   patience: Millis,
   signal: AbortSignal,
 ): Promise<CheckResult> {
   return new Promise((resolve) => {
-    // A group of its own, so that all that it started can be ended.
+    // A separate process group, so that its descendants can be killed too.
     const child = spawn('/bin/sh', ['-c', command], {
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     child.on('error', (error) => resolve({ ok: false, words: errorText(error) }))
-    // It could not be started, and the error follows.
+    // Spawning failed, and the `error` event follows.
     if (child.pid === undefined) return
     const group = -child.pid
     const beginning = keep()
@@ -95,7 +98,7 @@ export function checkCommand(
       try {
         process.kill(group, 'SIGKILL')
       } catch {
-        // All of it has ended already.
+        // The whole group has already exited.
       }
     }
     const forget = ending(signal, patience, (late) => {
@@ -106,9 +109,9 @@ export function checkCommand(
       forget()
       end()
       const why = isLate ? `timed out after ${patience / 1000} s` : (killed ?? `exit code ${code}`)
-      // What it wrote just before its end has still to be read.
+      // Let the last output be read first.
       setImmediate(() => {
-        // One that it left in another group may hold them open for ever.
+        // A descendant in another process group could keep the pipes open forever.
         child.stdout.destroy()
         child.stderr.destroy()
         resolve({
@@ -120,7 +123,10 @@ export function checkCommand(
   })
 }
 
-/** Calls `end` when the time is over, or nobody waits any more. @returns what calls it off */
+/**
+ * Calls `end` on timeout or abort.
+ * @returns a function that cancels both
+ */
 function ending(signal: AbortSignal, patience: Millis, end: (isLate: boolean) => void): () => void {
   const late = setTimeout(() => end(true), patience)
   const abort = (): void => end(false)
@@ -132,14 +138,14 @@ function ending(signal: AbortSignal, patience: Millis, end: (isLate: boolean) =>
   }
 }
 
-/** Gathers the beginning of a text that comes in pieces. */
+/** Collects the start of a chunked output. */
 function keep() {
   let text = ''
   return {
     add: (piece: Buffer): void => {
       if (text.length < KEPT) text += piece.toString('utf8', 0, KEPT)
     },
-    /** In one line, without what would move the cursor of a terminal. */
+    /** Returns one line, without terminal control characters. */
     words: () => text.replace(/[\p{Cc}\p{Zl}\p{Zp}\s]+/gu, ' ').trim(),
   }
 }

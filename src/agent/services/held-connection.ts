@@ -1,24 +1,24 @@
 /**
- * Watches a server elsewhere by a connection that nothing is sent over: its end is the first sign that the server died.
- * Many servers close quiet connections, so an end counts only if no other one can be made.
+ * Monitors a remote server through an idle TCP connection, whose close is the first sign that the
+ * server died. Many servers close idle connections, so a close counts as a failure only if
+ * reconnecting fails.
  */
 import { connect, type Socket } from 'node:net'
 import type { Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
 
-/** Between two tries where nobody listens. */
+/** Delay after a failed connection attempt. */
 const AGAIN: Millis = 500
-/** Between two connections to a server that ends each of them within this time. */
+/** If the server closes a connection within this time, the next one is delayed by as much. */
 const SOON: Millis = 1000
-/** Longest wait until a connection stands. */
 const PATIENCE: Millis = 2000
-/** After so long without a word the system asks whether the other host is still there: one that lost its power never says so. */
+/** TCP keepalive detects a host that lost power, which sends no FIN or RST. */
 const QUIET: Millis = 5000
 
 export class HeldConnection {
   private readonly host: string
   private readonly port: number
-  /** Told whether a connection could be made, and if not, why. */
+  /** Receives the result of each connection attempt, with the reason if it failed. */
   private readonly tell: (isOpen: boolean, words: string) => void
   private socket: Socket | undefined
   private timer: NodeJS.Timeout | undefined
@@ -46,7 +46,7 @@ export class HeldConnection {
     })
     this.socket = socket
     socket.unref()
-    // What the server says first is of no interest, but has to be read for its end to be heard.
+    // Discard any greeting from the server. Unread data would hide the close.
     socket.resume()
     socket.on('connect', () => {
       socket.setTimeout(0)

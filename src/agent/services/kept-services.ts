@@ -1,6 +1,6 @@
 /**
- * The services that requests told of, in a file of the data directory. Whoever registers, as Patroni does, does it once,
- * and does not notice that its agent was started again.
+ * Stores services registered through the API in the data directory. Clients such as Patroni
+ * register once, and do not notice a restart of the agent.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,22 +11,21 @@ import { wishes } from '../../client/wishes.js'
 import type { ServiceSetting } from '../configuration/service-text.js'
 import { replaceFile } from '../disk/whole-file.js'
 
-/** Without `command`: only whoever starts the agent gives one. */
+/** Excludes `command`, which only the agent's own settings may specify. */
 const Setting = v.object({ ...wishes.service.entries, forget: v.optional(v.number()) })
 const Shape = v.array(v.tuple([v.string(), Setting]))
 
-/** Each with its id. */
+/** Pairs of service ID and definition. */
 type Kept = readonly (readonly [string, ServiceSetting])[]
 
 export class KeptServices {
   private readonly path: string
   private readonly warn: (text: string) => void
-  /** What the file has or will have, as JSON. */
+  /** The JSON that the file has, or will have after the queued write. */
   private text = '[]'
   private isWaiting = false
-  /** Whether the disk has refused the last write. */
   private isBehind = false
-  /** The last write: the next one begins after it. */
+  /** Writes are chained on this promise. */
   written = Promise.resolve()
 
   constructor(directory: string, warn: (text: string) => void) {

@@ -1,29 +1,31 @@
 /**
- * Who listens at which port of this host, as Linux tells it. A server that is looked at in this way never notices:
- * it gets no connection that it could log, or count as a fault, as MySQL and PostgreSQL do.
+ * Reads this host's listening TCP ports from Linux's /proc. Unlike a probe connection, this is
+ * invisible to the server. MySQL and PostgreSQL would log such a connection or count it as an
+ * error.
  */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import { compressV6 } from '../../base/address.js'
 import type { Millis } from '../../base/machine.js'
 
-/** The network that this process lives in: that of a container, where it runs in one. */
+/** This process's network namespace, which in a container is the container's. */
 const NET = '/proc/self/net'
-/** The state of a socket that listens. */
 const LISTENS = '0A'
-/** A connection that is being made is listed beside the socket that takes it. */
+/** Half-open connections are listed among the listening sockets. */
 const BEGINS = '03'
 const LINE =
   /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F:]+ ([0-9A-F]{2}) \S+ \S+ \S+ +\d+ +\d+ (\d+) /gm
-/** Longest line, in bytes. */
 const LINE_MOST = 200
 const CHUNK = Buffer.alloc(16_384)
-/** Sockets that are in use. */
+/** Matches the number of TCP sockets in a sockstat file. */
 const USED = /^TCP6?: inuse (\d+)/m
-/** A server that took the place of another between two looks leaves their number as it was. */
+/**
+ * The table is also reread periodically, because one server replacing another leaves the socket
+ * count unchanged.
+ */
 const AGAIN: Millis = 5000
 
-/** The sockets that listen at each port, by a number that no two have, with their addresses. */
+/** Maps each port to its listening sockets, and each socket's inode to its address. */
 export type PortTable = ReadonlyMap<number, ReadonlyMap<string, string>>
 
 export class ListeningPorts {
@@ -32,7 +34,7 @@ export class ListeningPorts {
   private text = ''
   private found: PortTable | undefined
 
-  /** @returns undefined where the system does not tell */
+  /** @returns undefined if the system has no such tables */
   look(now: Millis): PortTable | undefined {
     const text = this.four.listening(now) + this.six.listening(now)
     if (text === this.text) return this.found
@@ -40,7 +42,7 @@ export class ListeningPorts {
     return (this.found = text === '' ? undefined : listenersIn(text))
   }
 
-  /** Also where the number of sockets is as before. */
+  /** Rereads the tables even if the socket count is unchanged. */
   lookAnew(now: Millis): PortTable | undefined {
     this.four.forget()
     this.six.forget()
@@ -54,20 +56,21 @@ export class ListeningPorts {
 }
 
 /**
- * One table of sockets, as far as it lists those that listen: these come first, before what may be many thousand connections.
- * To go on to the first connection, the kernel searches all the room that it has for them, which takes up to a
- * millisecond. So the table is read only if the number of sockets has changed, or after a while.
+ * Reads the listening sockets from one /proc table. They come first, before possibly thousands of
+ * connections. To reach the first connection, the kernel scans its whole hash table, which takes up
+ * to a millisecond. So the table is reread only if the socket count has changed or the cache has
+ * expired.
  */
 class SocketTable {
   private readonly path: string
   private readonly numberPath: string
-  /** The file with the number of sockets stays open: to open it takes longer than to read it. */
+  /** Kept open, because opening the file takes longer than reading it. */
   private file: number | undefined
   private used: string | undefined
   private readAt: Millis = -Infinity
-  /** The heading, and the lines of those that listen. */
+  /** A heading, then the lines of the listening sockets. */
   private text = ''
-  /** Of the part that has them and one connection. */
+  /** Enough bytes for the listening sockets and one connection. */
   private size = CHUNK.length
 
   constructor(path: string, numberPath: string) {
@@ -75,7 +78,7 @@ class SocketTable {
     this.numberPath = numberPath
   }
 
-  /** @returns '' where there is no such table */
+  /** @returns '' if the table does not exist */
   listening(now: Millis): string {
     try {
       const used = this.number()
@@ -84,17 +87,17 @@ class SocketTable {
       this.readAt = now
       const text = this.beginning()
       const found = [...text.matchAll(LINE)].filter(([, , , state]) => state === LISTENS)
-      // Asked for more than one connection, the kernel would search for the others too.
+      // Reading more than one connection would make the kernel scan for further ones.
       this.size = (found.at(-1)?.index ?? 0) + 2 * LINE_MOST
       return (this.text = ['sockets', ...found.map(([line]) => line), ''].join('\n'))
     } catch {
-      // A process that is out of files knows no more than before, and looks again.
+      // For example, out of file descriptors. Keep the previous result and retry on the next poll.
       this.forget()
       return this.text
     }
   }
 
-  /** Has the next look read the table. */
+  /** Forces the next poll to read the table. */
   forget(): void {
     this.used = undefined
   }
@@ -127,7 +130,7 @@ class SocketTable {
   }
 }
 
-/** Reads tables of /proc/net. */
+/** Parses the contents of /proc/net/tcp and tcp6. */
 export function listenersIn(tables: string): PortTable {
   const found = new Map<number, Map<string, string>>()
   for (const [, host = '', port = '', state, socket = ''] of tables.matchAll(LINE)) {
@@ -142,15 +145,18 @@ export function addressesAt(listeners: PortTable, port: number): readonly string
   return [...new Set(listeners.get(port)?.values())]
 }
 
-/** The sockets that a connection to this address of the host finds. */
+/** Returns the inodes of the sockets that would accept a connection to this host and port. */
 export function socketsAt(listeners: PortTable, host: string, port: number): readonly string[] {
-  // A socket at :: also takes IPv4, unless its program has asked for IPv6 alone: that is seen by nobody else.
+  // A socket bound to :: also accepts IPv4, unless it is IPv6-only, which /proc does not show.
   return [...(listeners.get(port) ?? [])]
     .filter(([, at]) => at === host || at === '::' || (isIPv4(host) && at === '0.0.0.0'))
     .map(([socket]) => socket)
 }
 
-/** The kernel writes an address in words of 32 bits, each in the order of the machine: here its bytes are turned round. */
+/**
+ * The kernel prints an address as 32-bit words in host byte order, which is assumed to be
+ * little-endian.
+ */
 function hostOf(words: string): string {
   const bytes = (words.match(/.{8}/g) ?? []).flatMap((word) =>
     (word.match(/../g) ?? []).map((byte) => Number.parseInt(byte, 16)).reverse(),

@@ -1,9 +1,14 @@
-/** A service of the program itself. */
+/** A handle for a service that the application has registered. */
 export interface ServedService extends Disposable {
-  /** Says that it is about to end, or goes on: others send it no new requests meanwhile. */
+  /**
+   * Marks the service as draining, so that it gets no new requests, or resumes it if given false.
+   */
   drain(isDraining?: boolean): void
-  /** Says how it is, where the program knows better than its port. @param words why, shown to operators */
+  /**
+   * Reports the service's health, if the application knows more than the open port shows.
+   * @param words the reason, shown to operators
+   */
   say(isWell: boolean, words?: string): void
-  /** Others are told of it no more. */
+  /** Deregisters the service. */
   end(): void
 }

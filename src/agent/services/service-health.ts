@@ -1,47 +1,51 @@
 /**
- * How one service is, from what is seen of it. Its end is told at once. A service that comes and goes is called up later
- * each time, so that it does not keep a whole cluster busy.
+ * Derives a service's state from its port and its checks. A failure is reported immediately.
+ * Recovery is delayed more and more for a flapping service, so that it does not keep the whole
+ * cluster busy.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { ServiceState } from '../../cluster/reports/service-facts.js'
 
-/** How long it has to be well after so many ends in short order: the first two may be restarts. */
+/**
+ * How long a service must stay healthy before it is up, indexed by its recent outages. The first
+ * two are free, since they may be restarts.
+ */
 const PAUSES: readonly Millis[] = [0, 0, 0, 1000, 2000, 4000, 8000, 15_000, 30_000, 60_000]
-/** An end is forgotten after so long. */
+/** One outage is forgotten per this period. */
 const FORGOTTEN: Millis = 60_000
 
-/** Failures of a check in a row that count: a single one is often the check. */
+/** Consecutive failures before a passing check counts as failed. A single one is often spurious. */
 const FAILURES = 2
 
 export interface ServiceStanding {
   readonly state: Exclude<ServiceState, 'down'>
-  /** Why it is not up; '' where it is. */
+  /** Why the service is not up, or '' if it is. */
   readonly words: string
 }
 
-/** Who says whether it works: a page, a command, or the service itself. */
+/** The source of a health result: an HTTP request, a command, or the service's own report. */
 export type CheckKind = 'http' | 'command' | 'own'
 
-/** What one check has said since the service was started. */
+/** The state of one check since the service's process started. */
 interface Checked {
   readonly passed: boolean
-  /** In a row. */
+  /** Consecutive failures. */
   readonly failures: number
   readonly words: string
 }
 
 export class ServiceHealth {
-  /** Those that have to pass before it is up; at most one of each kind. */
+  /** Checks that must pass before the service is up. Bounded: one per kind. */
   private readonly needed: readonly CheckKind[]
-  /** At most one of each kind. */
+  /** Bounded: one per kind. */
   private readonly checks = new Map<CheckKind, Checked>()
-  /** undefined until somebody has looked. */
+  /** Undefined until the port has been checked. */
   private isOpen: boolean | undefined
   private portWords = 'not checked yet'
   private draining = false
   private wasWell = false
   private wasUp = false
-  /** From when on it may be called up. */
+  /** The earliest time at which the service may be reported as up. */
   private upFrom: Millis = NEVER
   private ends = 0
   private endedAt: Millis = 0
@@ -50,9 +54,12 @@ export class ServiceHealth {
     this.needed = needed
   }
 
-  /** Whether somebody listens at its port. @param words why nobody does */
+  /**
+   * Records whether the service's port is open.
+   * @param words the reason if it is not
+   */
   port(isOpen: boolean, words: string, now: Millis): void {
-    // Whoever listens there now is another process, which nobody has told to end.
+    // A new process is listening, to which the earlier drain does not apply.
     if (isOpen && this.isOpen === false) this.draining = false
     if (!isOpen) this.checks.clear()
     this.isOpen = isOpen
@@ -60,17 +67,20 @@ export class ServiceHealth {
     this.weigh(now)
   }
 
-  /** Another process has begun to listen there, without a moment in which nobody did: what was asked of the former is void. */
+  /**
+   * Another process has taken over the port without a gap, so the previous check results no longer
+   * apply.
+   */
   restarted(now: Millis): void {
     this.draining = false
     this.checks.delete('http')
     this.checks.delete('command')
-    // A good word may be that of the new one already.
+    // Keep a passing self-report, which may already be from the new process.
     if (this.checks.get('own')?.passed === false) this.checks.delete('own')
     this.weigh(now)
   }
 
-  /** The answer of a check. What a service says of itself counts at once. */
+  /** Records a check result. The service's own reports take effect without a threshold. */
   checked(kind: CheckKind, ok: boolean, words: string, now: Millis): void {
     const before = this.checks.get(kind)
     const failures = ok ? 0 : (before?.failures ?? 0) + 1
@@ -79,12 +89,12 @@ export class ServiceHealth {
     this.weigh(now)
   }
 
-  /** It is to get no more requests, until it is told otherwise or started again. */
+  /** A draining service gets no requests until it is resumed or restarted. */
   drain(isDraining: boolean): void {
     this.draining = isDraining
   }
 
-  /** Whether it was told to drain, and has not been seen to end since. */
+  /** Whether the service is draining and its port has not closed since. */
   get drains(): boolean {
     return this.draining && this.isOpen !== false
   }
@@ -103,7 +113,7 @@ export class ServiceHealth {
     return { state, words: failed?.words ?? 'first health check in progress' }
   }
 
-  /** Whether it works now, though it may not be called up yet. */
+  /** Whether the service passes all checks now, even if flap damping still delays its recovery. */
   get isWell(): boolean {
     return (
       this.isOpen === true &&

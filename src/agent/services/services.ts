@@ -1,6 +1,6 @@
 /**
- * The services that run beside this agent, or in its program: has them watched, and tells the whole cluster what there is
- * and how it is. docs/services.md says what users can count on.
+ * The services registered with this agent: monitors them, and gossips their definitions and health
+ * to the cluster. docs/services.md lists the guarantees.
  */
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -33,30 +33,32 @@ import type { KeptServices } from './kept-services.js'
 import { ListeningPorts, type PortTable } from './listeners.js'
 import { WatchedService, type Word } from './watched-service.js'
 
-/** Between two looks at the ports of this host. */
 const LOOK: Millis = 100
 /**
- * Between two tellings of which only the last words of checks differ, at first and at most. It doubles each time: some
- * have the time in them, and gossip carries each to all nodes.
+ * The backoff for health updates that change only a check's output. Some outputs contain the time,
+ * and each update is gossiped to all nodes.
  */
 const [WORDS_AGAIN, WORDS_MOST]: readonly [Millis, Millis] = [250, 60_000]
-/** One that is starting for longer is named by the doctor: after a reboot a database may never come up. */
+/**
+ * A service that is still starting after this time is reported, for example a database that does
+ * not come up after a reboot.
+ */
 const START: Millis = 60_000
-/** Most letters of a check's words in a finding: a page may be a whole document. */
+/** An HTTP check's output can be a whole document. */
 const FINDING_WORDS = 100
 
 export interface ServicesHost {
-  /** Where others reach the agent: a service without a host is there. */
+  /** The agent's advertised address, whose host is the default for services. */
   address(): Address
   /** The setting `factQuota`. */
   quota(): number
   publish(key: string, value: Uint8Array | null): void
-  /** Whether an instance of a service is up beside any agent. */
+  /** Whether any instance of the service is up in the cluster. */
   isUp(name: string): boolean
   readonly findings: Findings
 }
 
-/** The services of all agents, and those of this one, for requests about them. */
+/** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
   readonly known: Pick<
     Catalogue,
@@ -67,21 +69,21 @@ export interface ServiceSources {
 
 export class Services {
   private readonly host: ServicesHost
-  /** By id; at most SERVICES_MAX. */
+  /** By ID. Bounded by `SERVICES_MAX`. */
   private readonly watched = new Map<string, WatchedService>()
   private readonly listeners = new ListeningPorts()
-  /** What all have been looked up in. */
+  /** The port table that was last applied to all services. */
   private looked: PortTable | undefined
   private timer: NodeJS.Timeout | undefined
-  /** Resolves once the others have heard that all end. */
+  /** Set when all services are draining. Resolves once peers have had time to learn that. */
   private heard: Promise<void> | undefined
-  /** The health that was told last, as JSON with and without words. */
+  /** The health last published, as JSON with and without the checks' output. */
   private told = { whole: '[]', states: '[]' }
-  /** From when on other words alone are told. */
+  /** The earliest time for an update that changes only output, and the current backoff. */
   private words = { from: 0, pause: WORDS_AGAIN }
-  /** Undefined where the agent keeps nothing. */
+  /** Undefined for an ephemeral agent. */
   private kept: KeptServices | undefined
-  /** As it was told last, words included; at most SERVICES_MAX. */
+  /** As last published, including output. Bounded by `SERVICES_MAX`. */
   private unwell: readonly UnwellService[] = []
   private closed = false
 
@@ -89,11 +91,15 @@ export class Services {
     this.host = host
   }
 
-  /** Tells again of those that requests told an earlier run of, unless the settings name them now, and keeps later ones. */
+  /**
+   * Restores the API registrations of an earlier run, unless the settings now define the same IDs,
+   * and persists later ones.
+   */
   resume(kept: KeptServices, warn: (text: string) => void): void {
     for (const [id, setting] of kept.read())
       try {
-        // Its address may come to this host later, as one that keepalived moves.
+        // Skip the check for a local host: the address may arrive later, for example through
+        // keepalived.
         if (!this.watched.has(id)) this.watch(id, setting, false)
       } catch (error) {
         warn(`Cannot restore the registration of service ${id}: ${errorText(error)}`)
@@ -103,10 +109,11 @@ export class Services {
   }
 
   /**
-   * Tells of a service from now on, in place of one with the same id.
+   * Registers a service, replacing any with the same ID.
    *
-   * @param isOwn whether the agent was started with it, or its program tells of it: no request may have pages of other hosts read
-   * @throws {OperatorError} where there is no room for it
+   * @param isOwn whether it comes from the settings or the embedding application. API clients may
+   *   not set up HTTP checks of other hosts.
+   * @throws {OperatorError} if the service is not allowed or exceeds the limits
    */
   add(id: string, setting: ServiceSetting, isOwn = false): void {
     if (this.closed) return
@@ -121,7 +128,6 @@ export class Services {
     this.watch(id, setting, isOwn)
   }
 
-  /** Where a service is reached. */
   private hostOf({ host = '' }: ServiceSetting): string {
     return host || (splitAddress(this.host.address())?.host ?? '127.0.0.1')
   }
@@ -147,20 +153,23 @@ export class Services {
         'Shorten the tags and metadata of services, or deregister unused ones.',
       )
     if (before !== undefined && isDeepStrictEqual(watchOf(before.setting), watchOf(setting))) {
-      // What was seen of it still holds: a database with another role goes on.
+      // Monitoring is unchanged, so keep the health state. A database that only changes its role
+      // stays up.
       before.service = service
       before.setting = setting
       before.isAsked = !isOwn
-      // Its next process may register before it listens.
+      // Restart the deregistration timer, because the service's next process may register before it
+      // listens.
       if (setting.forget !== undefined) before.absentSince = undefined
       return this.tellServices()
     }
     const reached = this.hostOf(setting)
-    // A drain outlasts other checks, as Patroni has them for each role, and ends with the process.
+    // A drain survives a change of checks, which Patroni makes for each role, and ends with the
+    // process.
     if (before?.drainsAt(reached, port)) this.lookUp(this.listeners.lookAnew(monotonic()))
     const drains = before?.drainsAt(reached, port) === true
     before?.close()
-    // The kernel knows no names.
+    // The port table has only IP addresses, not host names.
     const listeners =
       isHere(reached) && isIP(reached) !== 0 ? this.listeners.look(monotonic()) : undefined
     const isSeen = listeners !== undefined
@@ -169,13 +178,13 @@ export class Services {
     this.watched.set(id, watched)
     if (drains) watched.say('draining', '')
     if (listeners !== undefined) watched.look(listeners)
-    // Its state is told before it, so nobody takes it for up before it is.
+    // Publish the health first, so that peers never see the new service as up too early.
     this.tellHealth()
     this.tellServices()
     this.timer ??= setInterval(() => this.look(), LOOK).unref()
   }
 
-  /** @returns whether there was such a service */
+  /** @returns whether the service existed */
   remove(id: string): boolean {
     this.watched.get(id)?.close()
     const wasThere = this.watched.delete(id)
@@ -189,18 +198,22 @@ export class Services {
     return wasThere
   }
 
-  /** What a service says of itself, or an operator of it. @returns whether there is such a service */
+  /**
+   * Applies a status from the service or an operator.
+   * @returns whether the service exists
+   */
   say(id: string, word: Word, words: string): boolean {
     const watched = this.watched.get(id)
     if (watched === undefined) return false
-    // An end holds for the process that listens now: if that were seen only later, it would count as the next one.
+    // Refresh the port table first, so that the status applies to the current process. If that
+    // process were noticed later, it would count as a restart and clear the status.
     const isEnd = word === 'draining' || (word === 'failing' && watched.unwell === undefined)
     if (isEnd && !this.closed) this.lookUp(this.listeners.lookAnew(monotonic()))
     watched.say(word, words)
     return true
   }
 
-  /** All are about to end. Resolves once the others have heard of it. */
+  /** Marks all services as draining. Resolves once peers have had time to learn that. */
   drain(): Promise<void> {
     if (this.heard !== undefined) return this.heard
     const isAsked = [...this.watched.values()].some(({ unwell }) => unwell === undefined)
@@ -209,18 +222,21 @@ export class Services {
     return this.heard
   }
 
-  /** Resolves once the disk has what is kept. */
+  /** Resolves once the registrations are on disk. */
   async close(): Promise<void> {
     this.closed = true
     clearInterval(this.timer)
     this.listeners.close()
     for (const watched of this.watched.values()) watched.close()
-    // The disk may take by now what it has refused.
+    // Retries an earlier failed write.
     this.keep()
     await this.kept?.written
   }
 
-  /** Bytes for what the services are, and as many for the words of their checks: no end may go untold for want of room. */
+  /**
+   * Half of the metadata quota is for definitions and half for health, so that a failure can always
+   * be published.
+   */
   private get room(): number {
     return Math.min(VALUE_MAX, Math.floor(this.host.quota() / 1024) * 512)
   }
@@ -237,7 +253,7 @@ export class Services {
     if (this.told.whole === '[]') return
     for (const [id, watched] of this.watched)
       if (watched.absence(now) > (watched.setting.forget ?? Infinity) * 1000) this.remove(id)
-    // One that came and went is up again after a while.
+    // A flapping service becomes up by the passage of time alone.
     this.tellHealth()
     this.tellDoctor(now)
   }
@@ -257,7 +273,7 @@ export class Services {
 
   private tellHealth(): void {
     if (this.closed) return
-    // Also one that was started again, or is new, ends with its agent.
+    // While the agent stops, new and restarted services are draining too.
     const isEnding = this.heard !== undefined
     const unwell = [...this.watched.values()].flatMap((watched): UnwellService | [] =>
       isEnding ? { id: watched.service.id, state: 'draining', words: '' } : (watched.unwell ?? []),
@@ -278,7 +294,10 @@ export class Services {
     this.tellDoctor(now)
   }
 
-  /** While another instance is up, it can wait for the morning. */
+  /**
+   * The finding separately lists services without any healthy instance, since only those are
+   * urgent.
+   */
   private tellDoctor(now: Millis): void {
     const failing = this.unwell.flatMap(({ id, state, words }) => {
       const watched = this.watched.get(id)
@@ -302,11 +321,11 @@ export class Services {
 
 function beginningOf(words: string): string {
   if (words.length <= FINDING_WORDS) return words
-  // The cut may have parted a surrogate pair.
+  // The cut may have split a surrogate pair.
   return `${words.slice(0, FINDING_WORDS).replace(/\p{Cs}$/u, '')}…`
 }
 
-/** What decides how it is watched. */
+/** Returns the settings that determine how a service is monitored. */
 function watchOf({ port, host, http, https, command, heartbeat, every }: ServiceSetting): unknown {
   return { port, host, http, https, command, heartbeat, every }
 }

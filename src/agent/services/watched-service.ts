@@ -1,4 +1,4 @@
-/** One service, with all that watches it: its port, its checks, and what it says of itself. */
+/** Monitors one service through its port, its health checks and its own reports. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import { errorText } from '../../base/thrown.js'
@@ -11,43 +11,43 @@ import { HeldConnection } from './held-connection.js'
 import { addressesAt, socketsAt, type PortTable } from './listeners.js'
 import { ServiceHealth, type CheckKind } from './service-health.js'
 
-/** Between two checks while the last one failed, and before the first passes. */
 const SOON: Millis = 500
-/** Longest that a check may take. */
 const PATIENCE: Millis = 5000
 
 type Check = (signal: AbortSignal) => Promise<CheckResult>
 
-/** What a service or an operator may say of it; `resumed` takes back `draining`. */
+/** A status that a service or an operator can report. `resumed` cancels `draining`. */
 export type Word = 'up' | 'failing' | 'draining' | 'resumed'
 
 export class WatchedService {
-  /** Its tags and texts may be replaced while it is watched. */
+  /** May be replaced while monitoring continues, if only its tags or metadata change. */
   service: ToldService
   setting: ServiceSetting
-  /** Whether a request told of it, and not whoever started the agent, or its program. */
+  /** False for services from the settings or the embedding application. */
   isAsked = false
   private readonly isSeen: boolean
-  /** Since when it does not work; undefined: `unwell` begins to count anew. */
+  /** Updated by `unwell`. Set it to undefined to restart the count. */
   absentSince: Millis | undefined
   private readonly health: ServiceHealth
   private readonly host: string
-  /** Told when it may stand otherwise than before. */
+  /** Called when the service's state may have changed. */
   private readonly changed: () => void
   private readonly held: HeldConnection | undefined
-  /** At most one of each kind. */
+  /** Bounded: one per kind. */
   private readonly checks: readonly (readonly [CheckKind, Check])[]
-  /** Ends the checks; undefined while nobody listens, for then there is nobody to ask. */
+  /** Cancels the running checks. Undefined while the port is closed, when no checks run. */
   private asking: AbortController | undefined
   private portWords: string | undefined
-  /** Those that listen at its port, bounded by the system. */
+  /**
+   * The inodes of the sockets that listen on the service's port. Bounded by the operating system.
+   */
   private sockets: readonly string[] = []
   private heartbeat: NodeJS.Timeout | undefined
 
   /**
-   * @param host where it is reached
-   * @param isSeen whether `look` is called again and again; otherwise a connection says whether the service lives,
-   *   unless a command or a heartbeat does
+   * @param host the host at which the service is reached
+   * @param isSeen whether the caller supplies port tables through `look`. Otherwise an idle
+   *   connection monitors the port, unless the service has a command or heartbeat check.
    */
   constructor(
     service: ToldService,
@@ -72,7 +72,7 @@ export class WatchedService {
       ...(heartbeat === undefined ? [] : (['own'] as const)),
     ])
     if (isSeen) return
-    // MySQL shuts a host out that connects again and again without a word.
+    // Do not connect: MySQL blocks a host that repeatedly connects without a handshake.
     if (command !== undefined || heartbeat !== undefined) this.port(true, '')
     else
       this.held = new HeldConnection(host, service.port, (isOpen, words) =>
@@ -80,7 +80,7 @@ export class WatchedService {
       )
   }
 
-  /** What others are told of it; undefined while it is up. */
+  /** The status to publish, or undefined while the service is up. */
   get unwell(): UnwellService | undefined {
     const now = monotonic()
     const { state, words } = this.health.standing(now)
@@ -88,17 +88,19 @@ export class WatchedService {
     return state === 'up' ? undefined : { id: this.service.id, state, words }
   }
 
-  /** Whether what listens at this place is this service, and drains. */
+  /** Whether this service is draining and has the given host and port. */
   drainsAt(host: string, port: number): boolean {
     return this.health.drains && host === this.host && port === this.service.port
   }
 
-  /** For how long `unwell` has found that it does not work. */
+  /** How long the service has been unhealthy, as observed by `unwell`. */
   absence(now: Millis): Millis {
     return now - (this.absentSince ?? now)
   }
 
-  /** Looks whether somebody listens at its port. */
+  /**
+   * Updates the port's state from the table. If all its sockets are new, the service has restarted.
+   */
   look(listeners: PortTable): void {
     if (!this.isSeen) return
     const { host, sockets } = this
@@ -120,7 +122,7 @@ export class WatchedService {
     )
   }
 
-  /** What the service says of itself, or an operator of it. */
+  /** Applies a status from the service or an operator. */
   say(word: Word, words: string): void {
     if (word === 'draining' || word === 'resumed') this.health.drain(word === 'draining')
     else this.health.checked('own', word === 'up', words, monotonic())
@@ -151,7 +153,7 @@ export class WatchedService {
     this.changed()
   }
 
-  /** Begins to ask the process that listens now. Answers of a former one count no more. */
+  /** Starts checking the current process, and discards pending results for a previous one. */
   private ask(): void {
     this.asking?.abort()
     this.asking = new AbortController()
@@ -159,7 +161,8 @@ export class WatchedService {
   }
 
   private async repeat(kind: CheckKind, check: Check, signal: AbortSignal): Promise<void> {
-    // A check that cannot begin, as without files to spare, fails: it must not end the agent.
+    // A check that cannot start, for example without free file descriptors, counts as failed and
+    // must not crash the agent.
     const { ok, words } = await check(signal).catch((error: unknown) => {
       return { ok: false, words: errorText(error) }
     })
@@ -173,13 +176,14 @@ export class WatchedService {
     )
   }
 
-  /** Loaded where it is used: most services have none. */
+  /** The check module is imported lazily, because most services have no check. */
   private page(scheme: 'http' | 'https', path: string): Check {
     const host = this.host.includes(':') ? `[${this.host}]` : this.host
     const place = path.startsWith(':') ? path : `:${this.service.port}${path}`
     return async (signal) => {
       const { checkHttp } = await import('./check.js')
-      // No request may have pages of other hosts read, and an address may have moved since.
+      // API clients may not trigger requests to other hosts, and the address may have moved since
+      // registration.
       if (this.isAsked && !isHere(this.host))
         return {
           ok: false,

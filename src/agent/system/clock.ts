@@ -1,11 +1,11 @@
 /**
- * The two clocks of the real world: one that never goes back, for the machine, and the wall's, for
- * people. And its timers.
+ * The system's clocks and timers: a monotonic clock for state machines, and the wall clock for
+ * display.
  */
 import type { Millis } from '../../base/machine.js'
 import type { After, ServiceClock } from '../../base/timers.js'
 
-/** Monotonic milliseconds, down to a microsecond. */
+/** Monotonic milliseconds, with microsecond resolution. */
 export function monotonic(): Millis {
   return Math.round(performance.now() * 1000) / 1000
 }
@@ -15,12 +15,15 @@ export function wallTime(): number {
   return Date.now()
 }
 
-/** Between two readings of the monotonic clock around one of the wall clock: with more the process has stood still there. */
+/**
+ * If the monotonic readings around a wall clock reading differ by more, the process was paused in
+ * between.
+ */
 const CLOSE: Millis = 0.2
 
 /**
- * Both clocks at one moment. On a busy host a process may stand still between two readings, and what passes then would count
- * as a difference of the clocks.
+ * Reads both clocks at nearly the same instant. Retries if the process was paused in between, which
+ * would look like a clock offset.
  */
 export function bothClocks(): { readonly wall: number; readonly now: Millis } {
   let now = monotonic()
@@ -34,7 +37,7 @@ export function bothClocks(): { readonly wall: number; readonly now: Millis } {
   return { wall, now }
 }
 
-/** The timers of the machine. */
+/** Runs a callback after a delay, and returns a function that cancels it. */
 export const after: After = (span, act) => {
   if (span <= 0) {
     const turn = setImmediate(act)
@@ -44,7 +47,7 @@ export const after: After = (span, act) => {
   return () => clearTimeout(timer)
 }
 
-/** The same for work that waits. */
+/** The real clock and timers, for asynchronous code. */
 export const machineClock: ServiceClock = {
   now: monotonic,
   after,
@@ -61,5 +64,5 @@ export const machineClock: ServiceClock = {
     }),
 }
 
-/** Longest that one timer of Node can run, 24 days: it rings at once where more is asked for. */
+/** The maximum delay of a Node timer, about 24 days. A longer one would fire immediately. */
 export const LONGEST_TIMER: Millis = 0x7fffffff

@@ -1,11 +1,11 @@
-/** Promises that are settled from outside, and waits that end after a given time. */
+/** Externally settled promises, timeouts and a condition variable. */
 import type { Millis } from '../../base/machine.js'
 import { inTime } from '../../base/timers.js'
 import { after } from './clock.js'
 
 /**
- * A promise and the two functions that settle it. Nobody need listen: a rejection without a listener is
- * no crash.
+ * A promise with the functions that settle it. Rejecting it without a handler does not crash the
+ * process.
  */
 export interface Deferred<T> {
   readonly promise: Promise<T>
@@ -24,24 +24,24 @@ export function deferred<T>(): Deferred<T> {
   }
 }
 
-/** The promise's value, or undefined when it takes longer than `millis`. */
+/** Returns the promise's value, or undefined if it takes longer than `millis`. */
 export function within<T>(promise: Promise<T>, millis: number): Promise<T | undefined> {
   return inTime(promise, millis, after)
 }
 
 /**
- * A condition variable: wakes all who wait at that moment. Whoever has waited long enough is forgotten, whereas a promise
- * keeps something of every race that it has lost, until it settles.
+ * A condition variable: `notify` wakes all current waiters. A waiter that times out is removed,
+ * unlike with `Promise.race` on a long-lived promise, which leaks until that settles.
  */
 export class Condition {
-  /** Bounded by those who wait. */
+  /** Bounded by the callers of `wait`. */
   private readonly waiting = new Set<Deferred<undefined>>()
 
   notify(): void {
     for (const each of this.waiting) each.resolve(undefined)
   }
 
-  /** @param most without it only `notify` ends the wait */
+  /** @param most the timeout. Without it, only `notify` ends the wait. */
   async wait(most?: Millis): Promise<void> {
     const { waiting } = this
     const woken = deferred<undefined>()

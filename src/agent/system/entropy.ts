@@ -1,4 +1,4 @@
-/** Randomness and hashes of the system. */
+/** Randomness and hashing from `node:crypto`. */
 import { createHash, randomBytes } from 'node:crypto'
 import { Random } from '../../base/random.js'
 

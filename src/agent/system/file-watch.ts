@@ -1,38 +1,36 @@
 /**
- * Says when files may have changed: soon after their folder does, every 30 s, since not every file system tells, and
- * when it is asked to. Folders are watched, for a file that is replaced is another one; where the name is a symbolic
- * link, so are the folders that it leads through.
+ * Calls back when files may have changed: shortly after a change in their directory, on request,
+ * and every 30 s for file systems without notifications. It watches directories, because replacing
+ * a file creates a new inode. For a symlink, it watches every directory along the chain.
  */
 import { readlinkSync, realpathSync, watch, type FSWatcher } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import type { Millis } from '../../base/machine.js'
 
-/** Between two looks on file systems that tell of no change, such as NFS. */
+/** The fallback for file systems without change notifications, such as NFS. */
 const LOOK: Millis = 30_000
-/** From the first sign of a change to the look: an editor writes in several steps. */
+/** Editors write a file in several steps. */
 const SETTLE: Millis = 200
-/** Most links that are followed from one name. */
 const LINKS_MAX = 8
 
-/** All that are open in this process; an agent has four at most. */
+/** All watches in this process. Bounded: four per agent. */
 const open = new Set<FileWatch>()
 
-/** Has all watched files read again now. */
+/** Triggers a reload of all watched files, as on SIGHUP. */
 export function lookAtFiles(): void {
   for (const watched of open) watched.lookSoon()
 }
 
 export class FileWatch {
-  /** At most a few files, which settings name. */
+  /** Bounded: a few files named in the settings. */
   private readonly paths: readonly string[]
   private readonly look: () => void
   private readonly timer: NodeJS.Timeout
   /** Bounded by the files and their links. */
   private watchers: readonly FSWatcher[] = []
-  /** The look that follows a change, while it is due. */
   private soon: NodeJS.Timeout | undefined
 
-  /** @param look reads them again, changed or not */
+  /** @param look reloads the files. It may be called when nothing has changed. */
   constructor(paths: readonly string[], look: () => void) {
     this.paths = paths
     this.look = look
@@ -59,7 +57,10 @@ export class FileWatch {
     }, SETTLE).unref()
   }
 
-  /** Watches the places where the files are now: a link may lead elsewhere than before, and a folder be another one. */
+  /**
+   * Recreates the watchers, because a symlink may have a new target or a directory may have been
+   * replaced.
+   */
   private follow(): void {
     for (const watcher of this.watchers) watcher.close()
     const places = new Set(this.paths.flatMap(placesOf))
@@ -68,34 +69,37 @@ export class FileWatch {
 
   private watchFolder(path: string): FSWatcher | undefined {
     try {
-      // A folder that is moved or deleted tells its own name.
+      // If the directory itself is moved or deleted, the event carries its own name.
       const names = [basename(path), basename(dirname(path))]
       const watcher = watch(dirname(path), { persistent: false }, (_, changed) => {
-        // Kubernetes replaces a folder `..data` that the file is a link into.
+        // Kubernetes updates a mounted file by swapping the `..data` link that it points into.
         if (changed === null || names.includes(changed) || changed.startsWith('..')) this.lookSoon()
       })
       return watcher.on('error', () => watcher.close())
     } catch {
-      // The system has no watcher left, or the folder is missing: the timer alone looks.
+      // No watchers are left, or the directory is missing. Polling still works.
       return undefined
     }
   }
 }
 
-/** A name and where it leads, link by link, and the links among the folders on the way. */
+/**
+ * Returns the path, each target along its symlink chain, and any symlinks among their parent
+ * directories.
+ */
 function placesOf(path: string): string[] {
   const places = [resolve(path)]
   try {
     for (let at = places[0] ?? ''; places.length <= LINKS_MAX; places.push(at))
       at = resolve(dirname(at), readlinkSync(at))
   } catch {
-    // The last one is no link, or missing.
+    // The chain ends at a path that is missing or is not a symlink.
   }
   try {
-    // A folder on the way may be a link too.
+    // A parent directory may be a symlink too.
     places.push(realpathSync(path))
   } catch {
-    // It is missing.
+    // The file is missing.
   }
   return [...places, ...places.flatMap(linksAbove)]
 }
@@ -107,7 +111,7 @@ function linksAbove(path: string): string[] {
     readlinkSync(folder)
     return [folder, ...linksAbove(folder)]
   } catch {
-    // It is no link, or missing.
+    // The directory is missing or is not a symlink.
     return linksAbove(folder)
   }
 }

@@ -1,4 +1,7 @@
-/** `murmur access new` and `murmur access list`: both work on a tokens file, and ask no agent. */
+/**
+ * Implements `murmur access new` and `murmur access list`. Both work on a tokens file and contact
+ * no agent.
+ */
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorText } from '../../base/thrown.js'
@@ -20,12 +23,17 @@ interface NewToken {
   readonly json?: true
 }
 
-/** Readable for everybody, because the agent may run as another user. The file holds only hashes. */
+/** World-readable, because the agent may run as another user. The file holds only hashes. */
 const MODE = 0o644
-/** Hexadecimal digits of a token's hash that are shown, to tell two tokens of one name apart. */
+/**
+ * Hexadecimal digits of a token's hash that are shown, to distinguish tokens with the same name.
+ */
 const MARK = 8
 
-/** Makes a token, adds its hash to the file, and prints it or keeps it for the commands of this user. */
+/**
+ * Creates a token and appends its hash to the tokens file. Prints the token, or with --save stores
+ * it for this user.
+ */
 export async function addToken(wanted: NewToken, context: CommandContext): Promise<void> {
   const { file, name, role } = wanted
   const problem = grantProblem(name, role)
@@ -62,7 +70,10 @@ async function keep(token: string, context: CommandContext): Promise<void> {
   }
 }
 
-/** Prints the tokens of a file. @throws {CommandFailure} where a line of it is not valid */
+/**
+ * Prints the entries of a tokens file.
+ * @throws {CommandFailure} if the file has an invalid line
+ */
 export async function listTokens(
   file: string,
   json: boolean,

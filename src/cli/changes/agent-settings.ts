@@ -1,4 +1,4 @@
-/** `murmur config` with --node: the settings of one agent that can change while it runs. */
+/** Implements `murmur config --node`: the settings of a single agent that can change at runtime. */
 import { findKey, type Declarations } from '../../base/settings.js'
 import { allShown, shown } from '../../base/shown.js'
 import { liveSettings } from '../../agent/configuration/live-settings.js'
@@ -12,7 +12,10 @@ import { urlOfNode } from '../queries/url-of-node.js'
 import type { QueryOptions } from '../asking.js'
 
 export interface SettingOptions extends QueryOptions {
-  /** The node whose agent is meant. Without it the settings are those of the cluster. */
+  /**
+   * The node whose agent settings to use. If absent, the command applies to the cluster-wide
+   * settings.
+   */
   readonly node?: string
 }
 
@@ -31,7 +34,10 @@ export async function getOfAgent(
   context.out.write(`${text}\n`)
 }
 
-/** Sets a setting until the agent ends. @param value undefined: that with which the agent was started */
+/**
+ * Overrides a setting until the agent restarts.
+ * @param value undefined restores the value at startup
+ */
 export async function setOfAgent(
   given: string,
   value: string | undefined,
@@ -48,7 +54,10 @@ export async function setOfAgent(
   context.out.write(`${options.json ? JSON.stringify(now, null, 2) : text}\n`)
 }
 
-/** @throws {CommandFailure} where a setting is one of agents, not of the cluster */
+/**
+ * @throws {CommandFailure} if the name is that of a per-agent setting rather than a cluster-wide
+ *   one
+ */
 export function checkOfCluster(given: string): void {
   const name = settingName(given)
   if (Object.hasOwn(liveSettings, name))
@@ -56,8 +65,8 @@ export function checkOfCluster(given: string): void {
 }
 
 /**
- * The key by which the API of every release knows a setting. It may be given by its documented name
- * or as a flag: `--stream-throughput` is `copyRate`.
+ * Converts a documented name or a flag to the key that the API of every release accepts:
+ * `--stream-throughput` becomes `copyRate`.
  */
 function settingName(given: string): string {
   const name = given
@@ -80,7 +89,7 @@ async function settingsAt(url: string, given?: string): Promise<ConfigAnswer['se
   throw wrongUse(`${shown(given)} is not a runtime setting of this agent. It has: ${names}.`)
 }
 
-/** @param words of the call, after `config` */
+/** @param words the command-line arguments after `config` */
 function urlOf(
   options: SettingOptions,
   words: readonly (string | undefined)[],

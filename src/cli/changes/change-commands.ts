@@ -1,6 +1,6 @@
 /**
- * The commands that change the ring, and those that say how changes get on: their names, flags and
- * examples. Their work is in `changes.ts`.
+ * Names, flags and help of the commands that change the ring or report on changes. They are
+ * implemented in `changes.ts`.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { actionOf, apiOption, jsonOption, type Work } from '../asking.js'
@@ -52,7 +52,7 @@ Examples:
   murmur watch --json | jq -c '{ epoch, why }'
 `
 
-/** A command that changes the ring: it can be tried without effect, and can wait for the end. */
+/** Adds a command that changes the ring, with the --dry-run and --wait flags. */
 function change<Options extends object>(
   ...given: Parameters<typeof command<Changes.ChangeOptions & Options>>
 ): Command {
@@ -122,7 +122,7 @@ export function changeCommands(program: Command, context: CommandContext): void 
   configCommands(program, context)
 }
 
-/** Adds the commands that say what is under way, agreed on and wrong. */
+/** Adds the commands that report changes in progress, the agreed ring metadata, and problems. */
 export function reportCommands(program: Command, context: CommandContext): void {
   command(program, 'moves', 'list range movements and pending ring changes', (changes, options) =>
     changes.moves(options, context),
@@ -161,7 +161,7 @@ Examples:
   murmur doctor --json | jq -r '.findings[].code'
 `
 
-/** The ways in which a node leaves the ring. */
+/** Adds the commands that remove nodes from the cluster, and `cleanup`. */
 function memberCommands(program: Command, context: CommandContext): void {
   change<{ force?: true }>(
     program,
@@ -290,7 +290,10 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
   )
 }
 
-/** Settings of the cluster, and with --node those of one agent that can change while it runs. */
+/**
+ * Adds `murmur config`, for cluster-wide settings and, with --node, the runtime settings of a
+ * single agent.
+ */
 function configCommands(program: Command, context: CommandContext): void {
   const config = program
     .command('config')
@@ -344,7 +347,10 @@ function nodeOption(): Option {
   ).conflicts(['dryRun', 'wait'])
 }
 
-/** Sets a setting of the cluster or of one agent. @param value undefined: takes the default again */
+/**
+ * Changes a cluster-wide or per-agent setting.
+ * @param value undefined resets the setting
+ */
 async function configure(
   changes: typeof Changes,
   name: string,

@@ -1,4 +1,6 @@
-/** The commands about changes of the ring: each asks one agent, and prints what it answers. */
+/**
+ * Implements the ring change commands. Each sends a request to one agent and prints the response.
+ */
 import { doctorLines } from '../layout/doctor.js'
 import { sentence } from '../../base/sentence.js'
 import { allShown, shown } from '../../base/shown.js'
@@ -27,11 +29,11 @@ import { command, joinMessages, msg, renderMessage, type MessageText } from '../
 export interface ChangeOptions extends QueryOptions {
   /** Print what would happen, and change nothing. */
   readonly dryRun?: true
-  /** Return when the ring has settled. */
+  /** Wait until the change is complete and the ring is stable. */
   readonly wait?: true
 }
 
-/** Founds the ring with all agents that are here. */
+/** Bootstraps the ring from all agents that are up. */
 export async function found(
   options: QueryOptions & Pick<ChangeOptions, 'wait'>,
   context: CommandContext,
@@ -53,7 +55,7 @@ export async function found(
   print(doneText(await settled(url, undefined, context), options), context)
 }
 
-/** Makes all agents forget a node that is dead and no member of a ring. */
+/** Removes a dead node that is not a ring member from gossip on all agents. */
 export async function forget(
   node: string,
   options: QueryOptions,
@@ -70,7 +72,7 @@ export async function forget(
   )
 }
 
-/** Asks for a change of the ring, or with --dry-run for what would come of it. */
+/** Requests a ring change or, with --dry-run, previews its effect. */
 export async function changeRing(
   change: ChangeBody,
   options: ChangeOptions,
@@ -88,7 +90,7 @@ export async function changeRing(
   const advice = getAdviceMessage({ next, steps })
   if (changes !== undefined) {
     changes.add(change, ids)
-    // What helps it to begin is of no use in the end.
+    // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
     const first = waitsFor !== undefined && next !== undefined
     if (first) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
     const done = doneText(await settled(url, changes, context), options)
@@ -115,13 +117,13 @@ export async function changeRing(
   print(outlookLines({ ...seen, next: rendered || null }).join('\n'), context)
 }
 
-/** What `--wait` prints in the end. */
+/** Formats the final output of `--wait`. */
 function doneText({ epoch, why }: SettledRing, { json }: QueryOptions): string {
   if (json) return JSON.stringify({ epoch, why }, null, 2)
   return `Done at epoch ${epoch}: ${shown(why.join('; '))}.`
 }
 
-/** Makes the asked agent meet others. */
+/** Makes the agent contact the given seeds. */
 export async function join(
   seeds: readonly string[],
   options: QueryOptions,
@@ -136,9 +138,9 @@ export async function join(
 }
 
 /**
- * Says whether old copies are still to be deleted.
+ * Reports whether obsolete replicas are still waiting to be deleted.
  *
- * @throws {CommandFailure} while the ring has not settled, because then they are still needed
+ * @throws {CommandFailure} while the ring is not stable, because the replicas are then still needed
  */
 export async function cleanup(options: QueryOptions, context: CommandContext): Promise<void> {
   const url = targetOf(options.api, context)
@@ -172,7 +174,7 @@ export async function cleanup(options: QueryOptions, context: CommandContext): P
   print(`Nothing to do: ${done}${kept}.`, context)
 }
 
-/** @param name of one setting of the cluster; all of them when absent */
+/** @param name the setting to print; all settings if undefined */
 export async function config(
   name: string | undefined,
   options: QueryOptions,
@@ -195,9 +197,9 @@ export async function keyspaces(options: QueryOptions, context: CommandContext):
 }
 
 /**
- * Prints every record of the ring from an epoch on, in order, until Ctrl-C.
+ * Prints every ring record from a given epoch on, in order, until Ctrl-C.
  *
- * @throws {CommandFailure} where the agent has skipped some
+ * @throws {CommandFailure} if the agent skipped epochs
  */
 export async function watch(
   options: QueryOptions & { readonly from?: string },
@@ -227,9 +229,9 @@ export async function describe(options: QueryOptions, context: CommandContext): 
 }
 
 /**
- * Prints the findings.
+ * Prints the doctor's findings.
  *
- * @throws {CommandFailure} with --exit-code, where one is grave; it has no message of its own
+ * @throws {CommandFailure} without a message, if --exit-code is set and a finding is critical
  */
 export async function doctor(
   options: QueryOptions & { readonly exitCode?: true },
@@ -255,7 +257,10 @@ function unknownSetting(name: string, { settings }: ConfigAnswer): CommandFailur
   return wrongUse(`Unknown setting ${name}. ${meant}`)
 }
 
-/** What `--replication` says, as the API takes it. @param text `dc1=3,dc2=2`, or `simple:3` */
+/**
+ * Parses `--replication` into the form that the API accepts.
+ * @param text `dc1=3,dc2=2`, or `simple:3`
+ */
 export function replicationOf(text: string): Readonly<Record<string, string>> {
   const copies = copiesIn(text)
   if (copies === undefined) throw wrongUse(`--replication: ${noCopies(text)}`)

@@ -1,6 +1,7 @@
 /**
- * `murmur cluster code`: the line with which further hosts join. The key in it comes from the keyring
- * file on this host, which the user of this command must be able to read: no agent tells its keys.
+ * Implements `murmur cluster join-token`, which prints the token that new hosts join with. Agents
+ * never send their keys, so the key is read from the keyring file on this host, which the user must
+ * be able to read.
  */
 import { openKeyring } from '../../agent/encryption/keyring-file.js'
 import { inviting, joinCodeText, type JoinCode } from '../../agent/keys/join-code.js'
@@ -21,7 +22,7 @@ import { command, msg, remoteCommand } from '../../base/message.js'
 export interface CodeOptions extends QueryOptions {
   readonly quiet?: true
   readonly exchange?: true
-  /** The first hosts of a cluster that is still to be started. */
+  /** Comma-separated seeds of a cluster that has not been started yet. */
   readonly first?: string
   readonly cluster?: string
 }
@@ -34,7 +35,7 @@ const BY_HAND = msg`The old join token still works. The keyring file has a new k
   keys automatically only if the keyring is in their data directory. Copy the file to all agents,
   then follow the steps shown by ${command('key status')}.`
 
-/** Prints a join code, or with --exchange gives the cluster a new key. */
+/** Prints a join token or, with --exchange, rotates the cluster key. */
 export async function showCode(options: CodeOptions, context: CommandContext): Promise<void> {
   if (options.cluster !== undefined && options.first === undefined)
     context.err.write('--cluster is ignored without --first. Use --api to choose the agent.\n')
@@ -44,7 +45,7 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
       : { code: codeOfNewCluster(options), ownKeys: true, flags: [] }
   const isByHand = options.exchange === true && !ownKeys
   if (isByHand) printLine(context.err, BY_HAND)
-  // The code of the key that is replaced is none to give away.
+  // Do not print a token that contains the key being replaced.
   const text = options.exchange ? null : joinCodeText(code)
   const { cluster, seeds } = code
   if (options.json)
@@ -58,11 +59,17 @@ export async function showCode(options: CodeOptions, context: CommandContext): P
 interface Invitation {
   readonly code: JoinCode
   readonly ownKeys: boolean
-  /** Of a further agent beside the code: it has to keep rows as the members do, and to hear those that do not encrypt yet. */
+  /**
+   * Flags that a new agent needs besides the token, to store rows as the members do and to accept
+   * members that do not encrypt yet.
+   */
   readonly flags: readonly string[]
 }
 
-/** The code of the cluster that is asked. With --exchange that cluster gets a new key, which ends the code. */
+/**
+ * Builds the join token of the contacted agent's cluster. With --exchange, also adds a new key,
+ * which will invalidate that token.
+ */
 async function codeOfCluster(options: CodeOptions, context: CommandContext): Promise<Invitation> {
   const url = targetOf(options.api, context)
   const {
@@ -93,14 +100,15 @@ async function codeOfCluster(options: CodeOptions, context: CommandContext): Pro
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
   const seeds = [address, ...others.map((member) => member.address)]
   const code = { cluster, seeds: [...new Set(seeds)], key, ring: clusterId ?? undefined }
-  // One that requires encryption hears no plain member: where it knows no mode, that fact is on its way.
+  // An agent that requires encryption has no plaintext peers. A missing mode then only means that
+  // the peer's metadata has not arrived yet.
   const modes = (said.mode === 'require' ? [] : others).map(
     (member) => readEncryption(fact(ENCRYPTION_FACT, member)).mode,
   )
   return { code, ownKeys, flags: [...unsealed(modes), ...flags] }
 }
 
-/** The key with which the agent `name` seals: the first one of its keyring. */
+/** Reads the key that the agent `name` encrypts with: the first in its keyring. */
 async function sealingKey(keyring: string, name: string): Promise<Key> {
   try {
     return (await openKeyring(keyring)).keys[0]
@@ -119,7 +127,10 @@ function elsewhere(keyring: string, name: string): CommandFailure {
   )
 }
 
-/** A code for a cluster that does not run yet, so that all its hosts can start with the same file. */
+/**
+ * Creates a join token for a cluster that is not running yet, so that all its hosts can start with
+ * the same file.
+ */
 function codeOfNewCluster({
   first = '',
   cluster = ownSettings.cluster.default,

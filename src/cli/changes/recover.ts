@@ -1,6 +1,7 @@
 /**
- * `murmur cluster recover`: lets survivors go on after a majority is lost for good. It changes the data
- * directories of stopped agents, and without --yes only says what would be given up.
+ * Implements `murmur cluster recover`, which lets the surviving nodes continue after a permanent
+ * loss of quorum. It modifies the data directories of stopped agents. Without --yes it only shows
+ * what would be lost.
  */
 import { listed } from '../../base/listed.js'
 import { sentence } from '../../base/sentence.js'
@@ -23,21 +24,24 @@ import { tableLines } from '../layout/table.js'
 import { writeWhole } from '../text.js'
 import type { CommandContext } from '../command-context.js'
 
-/** Most members to which a connection is tried before they are given up. */
+/** Maximum number of members to test with a TCP connection before removing them. */
 const KNOCKS = 32
 
 export interface RecoverOptions {
   readonly dataDir: string
   /** Names or host ids, separated by commas. */
   readonly survivors?: string
-  /** Where the record goes that the other survivors need. */
+  /** Path at which to write the recovery file for the other survivors. */
   readonly out?: string
-  /** A record that was made on another survivor. */
+  /** Path of a recovery file that was created on another survivor. */
   readonly use?: string
   readonly yes?: true
 }
 
-/** Makes the record of the survivors on the first of them, or with --use takes it on another one. */
+/**
+ * Creates the recovered ring record on the first survivor or, with --use, applies that record on
+ * another survivor.
+ */
 export async function recover(options: RecoverOptions, context: CommandContext): Promise<void> {
   if ((options.survivors === undefined) === (options.use === undefined))
     throw wrongUse(
@@ -100,7 +104,7 @@ async function makeRecord(node: StoppedNode, options: RecoverOptions, say: Say):
   ])
 }
 
-/** Members that are to be given up, and take connections. */
+/** Returns the names of the members in `lost` that still accept connections. */
 async function answering({ record }: EncodedRecord, lost: readonly string[]): Promise<string[]> {
   const asked = record.members.filter(({ hostId }) => lost.includes(hostId)).slice(0, KNOCKS)
   const found = await Promise.all(

@@ -1,6 +1,6 @@
 /**
- * `--wait`: after an agent has accepted changes, follows them to their ends, and waits until the ring has
- * settled. It has settled when no movement and no intent is left, and all nodes that are up hold the same
+ * Implements `--wait`: follows accepted changes until they end and the ring is stable. The ring is
+ * stable when no range movement or change request is pending and all live nodes have the same ring
  * record.
  */
 import * as v from 'valibot'
@@ -16,9 +16,11 @@ import type { CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'
 import { command, msg } from '../../base/message.js'
 
-/** Between two looks at the ring. */
 const PAUSE_MS = 250
-/** After so many looks (60 s) no ring is being founded: its first record appears only once all founders have promised it. */
+/**
+ * Bootstrap is considered failed after this many polls (60 s). The first ring record appears only
+ * once all initial members have voted for it.
+ */
 const FOUNDING_LOOKS = 240
 
 export interface SettledRing {
@@ -27,16 +29,20 @@ export interface SettledRing {
 }
 
 interface Waiting {
-  /** `done`: only until all that are up know of these changes, whatever else is under way. */
+  /**
+   * With `done`, wait only until all live nodes know of these changes, even if other changes are
+   * still in progress.
+   */
   readonly until?: 'settled' | 'done'
   readonly pauseMs?: number
 }
 
 /**
- * Waits for changes, and says on stderr what it waits for, each thing once.
+ * Waits for changes to complete, and prints each new progress message to stderr.
  *
- * @param changes undefined where a ring is to be founded
- * @throws {CommandFailure} where one ended otherwise than it was to, or the agent is gone before, and at Ctrl-C
+ * @param changes undefined to wait for the ring to be bootstrapped
+ * @throws {CommandFailure} if a change has an unexpected outcome, if the agent stops responding
+ *   first, or on Ctrl-C
  */
 export async function settled(
   url: string,
@@ -60,7 +66,8 @@ export async function settled(
       } catch (thrown) {
         if (!isUnanswered(thrown)) throw thrown
         if (++silent === SILENT_LOOKS) {
-          // The agent of a node that leaves ends after the record that says so.
+          // The agent of a decommissioned node exits after the ring record that completes the
+          // change.
           const end = changes?.success
           if (end === undefined) throw thrown
           return end
@@ -76,7 +83,8 @@ export async function settled(
       const end = changes === undefined ? { epoch: epoch ?? 0, why } : changes.success
       const isDone = until === 'done' && end !== undefined && end.epoch <= (epoch ?? 0)
       const waits = epoch === null ? undefined : whatFor(isDone ? NOTHING : moves, agreed)
-      // Where the epochs of the two answers differ, the newer record may have begun a movement.
+      // If the two responses have different epochs, the newer ring record may have started a range
+      // movement.
       const isSettled = waits === undefined && epoch !== null && epoch === moves.epoch
       if (isSettled && end !== undefined) return end
       if (epoch === null && ++looks >= FOUNDING_LOOKS) throw notFounded()
@@ -93,7 +101,7 @@ export async function settled(
   }
 }
 
-/** Tells `changes` the records of the ring, all from before they were asked for. */
+/** Feeds `changes` every ring record since the changes were requested. */
 async function hear(
   url: string,
   changes: AskedChanges,
@@ -110,7 +118,7 @@ async function hear(
         else changes.hear(record.output)
       }
     } catch (thrown) {
-      // Anything else passes: an agent that restarts, or has no room for a stream.
+      // Other errors are transient, such as an agent that is restarting or at its stream limit.
       if (thrown instanceof CommandFailure && thrown.code === 'history.trimmed')
         changes.isCutOff = true
     }
@@ -122,7 +130,7 @@ type UnderWay = Pick<MovesAnswer, 'moves' | 'intents' | 'frozen'>
 
 const NOTHING: UnderWay = { moves: [], intents: [], frozen: false }
 
-/** What the ring waits for; undefined where it has settled. */
+/** Describes what the ring is waiting for. Returns undefined if the ring is stable. */
 function whatFor({ moves, intents, frozen }: UnderWay, agreed: boolean): string | undefined {
   if (frozen) return 'Blocked: the ring voters have no quorum.'
   const [move] = moves
@@ -155,7 +163,7 @@ function notFounded(): CommandFailure {
   )
 }
 
-/** @param before the epoch when the change was asked for */
+/** @param before the epoch at which the change was requested */
 function notDone({ outcome, epoch, why }: ChangeEnd, before: number): CommandFailure {
   if (outcome === 'withdrawn' && epoch === before)
     return new CommandFailure(

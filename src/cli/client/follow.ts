@@ -1,4 +1,7 @@
-/** Following the events of one agent: each is given once and in order, also over a broken connection. */
+/**
+ * Follows the event stream of one agent. Each event is delivered once and in order, even across
+ * reconnects.
+ */
 import { apiToken } from '../../agent/api/own-token.js'
 import { Agents } from '../../client/agents.js'
 import type { StreamedEvent } from '../../client/event-parser.js'
@@ -12,17 +15,16 @@ export interface FollowedAgent extends Pick<
 > {
   readonly url: string
   readonly stop: AbortSignal
-  /** Begin after this id. */
+  /** Resume after this event ID. */
   readonly last?: string | undefined
 }
 
-/** Said in place of an event where the agent tells that some are missing. */
+/** Printed when the agent reports a gap in the event stream. */
 export const MISSED =
   'murmur: Some events were missed: the agent no longer has them in its buffer.\n'
-/** Between two attempts to connect. */
 const PAUSE_MS = 1000
 
-/** Follows until Ctrl-C, and says so when the connection is lost. */
+/** Yields events until Ctrl-C, and prints a warning when the connection is lost. */
 export async function* followUntilStopped(
   context: CommandContext,
   what: Pick<FollowedAgent, 'url' | 'path' | 'last' | 'all'>,
@@ -38,7 +40,10 @@ export async function* followUntilStopped(
   }
 }
 
-/** @throws {CommandFailure} when the first attempt fails, or what follows the last id is gone */
+/**
+ * @throws {CommandFailure} if the first connection fails, or the agent no longer has the events
+ *   after the last ID
+ */
 export async function* follow(following: FollowedAgent): AsyncGenerator<StreamedEvent> {
   const { url, stop, last, pause = PAUSE_MS, ...what } = following
   const agents = new Agents({ urls: [url], token: () => apiToken() })

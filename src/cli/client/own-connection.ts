@@ -1,7 +1,8 @@
 /**
- * Requests on connections that nobody else uses, and that a command can inherit: an agent keeps a lock as
- * long as the connection stands. `fetch` hides its sockets. Of a connection inside TLS the command gets
- * the lower half: it keeps the lock, though it cannot read what is said.
+ * Sends requests on a dedicated connection whose socket a child process can inherit, which `fetch`
+ * does not allow. An agent holds a lock for as long as the connection stays open. With TLS the
+ * child inherits the underlying TCP socket: that keeps the lock held, although the child cannot
+ * read the traffic.
  */
 import { request } from 'node:http'
 import { Agent, request as secureRequest } from 'node:https'
@@ -16,7 +17,10 @@ const HTTPS_PORT = 443
 
 export interface OwnConnection {
   readonly via: Via
-  /** The TCP or Unix socket of the last answer, also where TLS goes over it: a command inherits this one. */
+  /**
+   * Returns the TCP or Unix socket of the last response (beneath TLS, if any), for a child process
+   * to inherit.
+   */
   readonly socket: () => Socket | undefined
 }
 
@@ -39,7 +43,7 @@ export function ownConnection(url: string): OwnConnection {
   return { via, socket: () => last }
 }
 
-/** @param connected is given the TCP socket, which a `TLSSocket` does not show */
+/** @param connected receives the underlying TCP socket, which a `TLSSocket` does not expose */
 function agentOver({ hostname, port }: URL, connected: (below: Socket) => void): Agent {
   const host = hostname.replace(/^\[|\]$/g, '')
   const agent = new Agent()

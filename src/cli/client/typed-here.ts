@@ -50,19 +50,19 @@ export function withCommandStyle(context: CommandContext, args: readonly string[
   })
 }
 
-/** Not by spreading, which would call the getters once and for all. */
+/** Uses a proxy, because spreading would evaluate the getters once and freeze their values. */
 function withOwn<T extends object>(whole: T, own: Partial<T>): T {
   return new Proxy(whole, { get: (_, key) => Reflect.get(key in own ? own : whole, key) })
 }
 
-/** The value of --api in a call; of several the last one counts. */
+/** Returns the value of the last --api flag in the arguments. */
 export function apiIn(args: readonly string[]): string | undefined {
   const own = ownWords(args)
   const at = own.findLastIndex((word) => /^--api(=|$)/.test(word))
   return own[at] === '--api' ? own[at + 1] : own[at]?.slice('--api='.length)
 }
 
-/** What follows `--` belongs to another program. */
+/** Drops the arguments from `--` on, which belong to another program. */
 function ownWords(args: readonly string[]): readonly string[] {
   return args.slice(0, args.includes('--') ? args.indexOf('--') : undefined)
 }

@@ -19,7 +19,10 @@ const ADDED =
   'Copy the file to every host. Once murmur key status shows the key on all agents, move ' +
   'it above the other keys'
 
-/** Makes a keyring with one key, or adds a key that opens but does not seal yet. @returns what to print */
+/**
+ * Creates a keyring with one key, or appends a key that only decrypts for now.
+ * @returns the text to print
+ */
 export function addKey(file: string, json: boolean): Promise<string> {
   return alone(file, () => addKeyTo(file, json))
 }
@@ -27,7 +30,7 @@ export function addKey(file: string, json: boolean): Promise<string> {
 async function addKeyTo(file: string, json: boolean): Promise<string> {
   const held = await openKeyring(file).catch((error: unknown) => {
     if (errorCodes(error).includes('keyring.missing')) return undefined
-    // It was made beforehand, to give it its owner.
+    // An empty file was created in advance to set its owner.
     if (errorCodes(error).includes('keyring.damaged') && statSync(file).size === 0) return undefined
     throw error
   })
@@ -44,7 +47,9 @@ async function addKeyTo(file: string, json: boolean): Promise<string> {
   return `Added key ${id} (${mark}) to ${file}. ${seals ? MADE : ADDED}.`
 }
 
-/** The path of the keyring in a directory; one with a single key is made where there is none. */
+/**
+ * Returns the path of the keyring in a directory, creating it with a single key if it is missing.
+ */
 export async function keyringIn(dir: string): Promise<string> {
   const file = resolve(dir, 'keyring')
   try {
@@ -58,7 +63,10 @@ export async function keyringIn(dir: string): Promise<string> {
   return file
 }
 
-/** The keys of a file by their marks. @throws {OperatorError} where it is not valid */
+/**
+ * Lists the keys of a keyring by fingerprint.
+ * @throws {OperatorError} if the keyring is invalid
+ */
 export async function checkKeyring(file: string, json: boolean): Promise<string> {
   const { keys, mode } = await openKeyring(file)
   const marks = keys.map(({ id, mark }, i) => ({ id, mark, seals: i === 0 }))
@@ -72,7 +80,6 @@ export async function checkKeyring(file: string, json: boolean): Promise<string>
   return [...trimmedLines([['Key', 'Fingerprint', ''], ...rows]), ...says].join('\n')
 }
 
-/** A new key with an id that none of the others has. */
 function keyBeside(taken: readonly number[], file: string): ReturnType<typeof newKey> {
   try {
     return newKey(taken)

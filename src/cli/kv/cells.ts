@@ -1,14 +1,14 @@
 /**
- * Tables as RFC 4180 and spreadsheets write them: a cell that holds a delimiter, a quote or a line end
- * is in quotes. Where a quote at the beginning of a cell is not closed correctly, it is an ordinary
- * character, so one stray quote does not swallow the rest of a file.
+ * Parses CSV as RFC 4180 and spreadsheets write it: a cell that contains a delimiter, quote or line
+ * break is quoted. An opening quote that is not closed correctly counts as an ordinary character,
+ * so that one stray quote does not swallow the rest of the file.
  */
 import { LINE_MAX, type Line } from './lines.js'
 
 interface Cell {
-  /** Without its quotes. */
+  /** The content, without enclosing quotes. */
   readonly text: string
-  /** Where it begins in the line, at its opening quote if it has one. */
+  /** The offset of the cell in the record, including any opening quote. */
   readonly from: number
 }
 
@@ -18,7 +18,6 @@ export interface CellTable {
   readonly hasEscapes: boolean
 }
 
-/** The cells of one record. */
 export function cellsOf(text: string, table: CellTable): readonly Cell[] {
   const cells: Cell[] = []
   for (let from = 0; ;) {
@@ -33,27 +32,36 @@ export function cellsOf(text: string, table: CellTable): readonly Cell[] {
   }
 }
 
-/** Where a cell without quotes ends. */
+/** Returns the end offset of an unquoted cell. */
 function endOf(text: string, from: number, { delimiter, hasEscapes }: CellTable): number {
   let at = text.indexOf(delimiter, from)
   while (hasEscapes && at >= 0 && isEscaped(text, at, from)) at = text.indexOf(delimiter, at + 1)
   return at < 0 ? text.length : at
 }
 
-/** Whether an odd number of backslashes stands before a character. @param from where they begin at the earliest */
+/**
+ * Whether the character at `at` is preceded by an odd number of backslashes.
+ * @param from the offset before which backslashes are not counted
+ */
 function isEscaped(text: string, at: number, from: number): boolean {
   let first = at
   while (first > from && text[first - 1] === '\\') first--
   return (at - first) % 2 === 1
 }
 
-/** Of PostgreSQL (COPY), MySQL (INTO OUTFILE, --batch) and Cassandra (COPY); any other character stands for itself. */
+/**
+ * Escape sequences of PostgreSQL (COPY), MySQL (INTO OUTFILE, --batch) and Cassandra (COPY). Any
+ * other escaped character stands for itself.
+ */
 const ESCAPES: Readonly<Record<string, string>> = {
   ...{ b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' },
 }
-/** What databases write after a backslash; '' is the end of a line. */
+/**
+ * Characters that database exports write after a backslash. The empty string stands for the end of
+ * a line.
+ */
 const ESCAPED = [...Object.keys(ESCAPES), 'x', 'N', '"', '\\', '\n', '']
-/** A cell that has no value: NULL in a database. */
+/** How database exports write NULL. */
 const NULL = '\\N'
 
 function unescaped(cell: string): string {
@@ -64,8 +72,9 @@ function unescaped(cell: string): string {
 }
 
 /**
- * What the backslashes of a record tell of its table. They escape (`yes`) where a cell is \N, or has quotes that would be wrong
- * without them. They do not (`no`) where one stands before a character that no database escapes.
+ * Guesses from one record whether its file uses backslash escapes: `yes` if a cell is `NULL` or its
+ * quotes are valid only with escapes, `no` if a backslash precedes a character that no database
+ * escapes, and undefined if there is no backslash.
  */
 export function escapesIn(text: string, delimiter: string): 'yes' | 'no' | 'maybe' | undefined {
   if (!text.includes('\\')) return undefined
@@ -80,7 +89,10 @@ export function escapesIn(text: string, delimiter: string): 'yes' | 'no' | 'mayb
   return escaped.every((one) => one === delimiter || ESCAPED.includes(one)) ? 'maybe' : 'no'
 }
 
-/** Where the closing quote of a cell is; 'open' where there is none, 'stray' where no delimiter follows it. */
+/**
+ * Returns the offset of a cell's closing quote, 'open' if there is none, or 'stray' if the quote is
+ * not followed by a delimiter.
+ */
 function closing(
   text: string,
   from: number,
@@ -96,21 +108,32 @@ function closing(
   }
 }
 
-/** Makes records of lines: a record spans several lines where a cell in quotes holds line ends. */
+/**
+ * Groups lines into records. A record spans several lines if a quoted cell contains line breaks.
+ */
 export class Records {
   private readonly table: CellTable
-  /** The lines of a record whose last cell is not closed yet; at most LINE_MAX characters and one line. */
+  /**
+   * The lines of a record whose last cell is still open. At most `LINE_MAX` characters plus one
+   * line.
+   */
   private open: Line[] = []
   private characters = 0
 
-  /** Lines whose ends are escaped, as MySQL writes a line end within a cell; at most LINE_MAX characters and one line. */
+  /**
+   * Accumulates lines that end in a backslash, which is how MySQL writes a line break within a
+   * cell. At most `LINE_MAX` characters plus one line.
+   */
   private begun: Line | undefined
 
   constructor(table: CellTable) {
     this.table = table
   }
 
-  /** Takes the next line. @returns the records that it completes */
+  /**
+   * Consumes the next line.
+   * @returns the records that it completes
+   */
   take(next: Line): readonly Line[] {
     const { begun } = this
     const line = begun === undefined ? next : joined(begun, [begun, next])
@@ -139,7 +162,10 @@ export class Records {
     return whole
   }
 
-  /** The records that are left when no more lines come: a quote that is still open was stray. */
+  /**
+   * Returns the remaining records at the end of input. A quote that is still open is treated as
+   * stray.
+   */
   end(): readonly Line[] {
     const whole = this.begun === undefined ? [] : [...this.takeWhole(this.begun)]
     this.begun = undefined
@@ -158,7 +184,10 @@ export class Records {
     return lines
   }
 
-  /** Whether a cell is still open after this line; 'stray' where the quote that opened it was stray. */
+  /**
+   * Whether a quoted cell is still open after this line. Returns 'stray' if its opening quote turns
+   * out to be stray.
+   */
   private stateAfter(line: string): 'open' | 'closed' | 'stray' {
     let from = 0
     if (this.open.length > 0) {

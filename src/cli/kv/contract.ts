@@ -1,4 +1,7 @@
-/** `murmur contract`: tries an engine for rows by every rule that such an engine has to keep. */
+/**
+ * Implements `murmur contract`, which tests a storage engine against every rule of the engine
+ * contract.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
@@ -26,19 +29,19 @@ import { ownCall } from '../local/process.js'
 export interface ContractOptions {
   readonly keyBytes: number
   readonly json?: boolean
-  /** The directory in which this process writes until the one that started it kills it. */
+  /** Internal: the directory in which this process writes until its parent kills it. */
   readonly untilKilled?: string
 }
 
 interface Verdict {
   readonly rule: string
-  /** What the engine did instead; null where it kept the rule. */
+  /** How the engine violated the rule, or null if it passed. */
   readonly problem: string | null
 }
 
 /**
- * Batches that are acknowledged before each kill. The kill is meant for the midst of the next one; on a busy machine it
- * may come between two, which tells nothing.
+ * The number of acknowledged batches before each kill. The kill aims for the middle of the next
+ * batch. On a busy machine it may fall between two batches and then proves nothing.
  */
 const KILLS = [3, 5, 8, 13]
 
@@ -47,7 +50,10 @@ const WRITTEN = 'written: batch '
 const UNTRIED =
   'Not tested: whether rows survive a power loss. Many engines sync only when configured to.\n'
 
-/** Prints a verdict for each rule. @throws {CommandFailure} where one does not hold, or none can be tried */
+/**
+ * Runs the rules and prints the result of each.
+ * @throws {CommandFailure} if a rule fails or the engine cannot be tested
+ */
 export async function tryEngine(
   name: string,
   { json = false, keyBytes }: ContractOptions,
@@ -73,7 +79,7 @@ export async function tryEngine(
         () => ({ rule, problem: null }),
         (error: unknown) => ({ rule, problem: errorText(error) }),
       )
-      // Only now: each rule empties the engine at its end.
+      // Stop only between rules, because each rule empties the engine when it finishes.
       if (stop.signal.aborted) throw new CommandFailure('Interrupted before all checks had run.')
       verdicts.push(verdict)
       if (!json) context.out.write(`${sentence(verdict)}\n`)
@@ -93,8 +99,8 @@ export async function tryEngine(
 }
 
 /**
- * A second process writes and is killed. An engine that lies elsewhere goes on working meanwhile, and so
- * shows only what becomes of a broken connection.
+ * Kills a child process while it writes. An out-of-process engine keeps running, so for such an
+ * engine this tests only a broken connection.
  */
 function killed(engine: NamedEngine, directory: string): Case {
   return {
@@ -119,7 +125,7 @@ function killed(engine: NamedEngine, directory: string): Case {
   }
 }
 
-/** @returns the last batch that the process said to be written */
+/** @returns the number of the last batch that the child process acknowledged */
 async function killAfter(batches: number, engine: string, place: string): Promise<number> {
   const { program, args } = ownCall()
   const child = spawn(program, [...args, 'contract', engine, '--until-killed', place], {
@@ -141,7 +147,7 @@ async function killAfter(batches: number, engine: string, place: string): Promis
   return last
 }
 
-/** Writes batches in the engine, and says each that is written. It does not end by itself. */
+/** Writes batches to the engine indefinitely, and prints an acknowledgement for each. */
 export async function writeUntilKilled(
   name: string,
   directory: string,
@@ -161,7 +167,7 @@ function sentence({ rule, problem }: Verdict): string {
   return problem === null ? `PASS  It ${rule}.` : `FAIL  It ${rule}: ${problem}.`
 }
 
-/** @throws {CommandFailure} where the engine holds rows: the rules delete them */
+/** @throws {CommandFailure} if the engine holds rows, which the tests would delete */
 async function checkEmpty(engine: NamedEngine, directory: string): Promise<void> {
   const opened = await openedAt(engine, join(directory, 'first'))
   try {
@@ -176,8 +182,8 @@ async function checkEmpty(engine: NamedEngine, directory: string): Promise<void>
 }
 
 /**
- * Makes the engine for each rule, in a fresh directory. An engine that keeps its rows elsewhere is
- * emptied before and after each rule.
+ * Opens the engine in a fresh directory for each rule. It is also emptied before and after each
+ * rule, in case it stores its rows elsewhere.
  */
 function madeIn(engine: NamedEngine, directory: string): Make<Engine> {
   let made = 0
@@ -199,7 +205,7 @@ function madeIn(engine: NamedEngine, directory: string): Make<Engine> {
   }
 }
 
-/** The engine as an agent uses it, with a deadline for each of its answers. */
+/** Opens the engine as an agent would, with a timeout on each operation. */
 async function openedAt(engine: NamedEngine, directory: string): Promise<Engine> {
   await mkdir(directory, { recursive: true })
   const care = { name: engine.name, room: new DiskReserve(directory, 0) }

@@ -1,4 +1,6 @@
-/** How a file of rows is to be read: by the flags, else by its name and its first lines. */
+/**
+ * Determines the format of an import file from the flags, or else from its name and first lines.
+ */
 import { nearest } from '../../base/nearest.js'
 import { shown } from '../../base/shown.js'
 import { wrongUse } from '../failure.js'
@@ -7,17 +9,20 @@ import type { Line } from './lines.js'
 import type { FileOptions } from './options.js'
 
 export interface Format {
-  /** What separates cells; undefined for a list of words, where each line is a key. */
+  /** The cell separator. Undefined for a plain list in which each line is a key. */
   readonly delimiter: string | undefined
   /** Whether a backslash escapes what follows it. */
   readonly hasEscapes: boolean
-  /** The number of the last line that is skipped: the header, or what stands above it; 0 for none. */
+  /** The number of leading lines to skip: the header and anything above it. */
   readonly above: number
-  /** Rows above the header that are passed over by a guess, as its title. */
+  /** The number of rows above the header that are skipped because they look like a title. */
   readonly titles: number
-  /** Whether the user has said where the rows begin. */
+  /** Whether the user has specified where the data rows begin. */
   readonly isHeaderKnown: boolean
-  /** Counted from 0; undefined where the first cell is the key and the rest of the line the value. */
+  /**
+   * Zero-based column indexes. If undefined, the first cell is the key and the rest of the line is
+   * the value.
+   */
   readonly columns: readonly [key: number, value: number | undefined] | undefined
 }
 
@@ -32,7 +37,10 @@ const WORDS: ReadonlyMap<string, string> = new Map([
 /** The first line of some files made for Excel: it names the delimiter. */
 const SEP = /^sep=(.)$/i
 
-/** @param lines the first lines of the file @throws {CommandFailure} where the flags do not fit them */
+/**
+ * @param lines the first lines of the file
+ * @throws {CommandFailure} if the flags do not match these lines
+ */
 export function formatOf(name: string, lines: readonly Line[], options: FileOptions): Format {
   const sep = SEP.exec(lines[0]?.text ?? '')?.[1]
   const rest = sep === undefined ? lines : lines.slice(1)
@@ -48,7 +56,7 @@ export function formatOf(name: string, lines: readonly Line[], options: FileOpti
     return { number, names: cells.map((cell) => cell.text.trim()) }
   })
   const isHeaderKnown = options.header !== undefined
-  // A row that fills only its first cell names no columns: it is a title above them.
+  // A row with only its first cell filled is a title, not the header.
   const titled =
     rows.find(({ names }) => options.header === true && names.slice(1).some(Boolean)) ?? rows[0]
   const first = options.header === true ? (titled?.number ?? above) : above
@@ -82,7 +90,7 @@ export function formatOf(name: string, lines: readonly Line[], options: FileOpti
   }
 }
 
-/** The records of a few lines, without blank ones. */
+/** Parses a few lines into records, dropping blank ones. */
 export function recordsIn(
   lines: readonly Line[],
   format: Pick<Format, 'delimiter' | 'hasEscapes'>,
@@ -94,12 +102,15 @@ export function recordsIn(
   return all.filter((record) => !isBlank(record, format))
 }
 
-/** Whether it holds nothing but delimiters, as spreadsheets write an empty row. */
+/**
+ * Whether a record has only delimiters and whitespace, which is how spreadsheets write an empty
+ * row.
+ */
 export function isBlank({ text }: Line, { delimiter }: Pick<Format, 'delimiter'>): boolean {
   return (delimiter === undefined ? text : text.replaceAll(delimiter, '')).trim() === ''
 }
 
-/** Other characters that every line has too, and by which it may be a table. */
+/** Returns the other plausible delimiters that also occur in every line. */
 export function rivalsOf(delimiter: string | undefined, lines: readonly Line[]): readonly string[] {
   const all = delimiter === undefined ? [...DELIMITERS, '|', '='] : [...DELIMITERS, '|']
   return all.filter((each) => each !== delimiter && isInAll(lines, each))
@@ -110,7 +121,6 @@ function isInAll(lines: readonly Line[], delimiter: string): boolean {
   return records.length > 0 && divided(records, delimiter) === records.length
 }
 
-/** How many records have more than one cell. */
 function divided(records: readonly Line[], delimiter: string): number {
   return records.filter(({ text }) => cellsOf(text, { delimiter, hasEscapes: false }).length > 1)
     .length
@@ -125,7 +135,7 @@ function delimiterOf(
   if (/\.(tsv|tab)$/i.test(name)) return commonest(lines, ['\t', ',', ';'])
   const isTable = /\.csv$/i.test(name) || columns !== undefined
   if (isTable) return commonest(lines, DELIMITERS)
-  // A pipe has no name to go by.
+  // A pipe has no file extension to go by.
   return name === '-' && DELIMITERS.some((each) => isInAll(lines, each))
     ? commonest(lines, DELIMITERS)
     : undefined
@@ -139,7 +149,10 @@ function asked(delimiter: string): string | undefined {
   throw wrongUse(`--delimiter ${given} is invalid: use a single character, tab or none.`)
 }
 
-/** The delimiter that most lines have. Among equals it is the first, but never the decimal comma of `apple;0,80`. */
+/**
+ * Returns the delimiter that splits the most lines. A tie goes to the first candidate, unless that
+ * is a decimal comma as in `apple;0,80`.
+ */
 function commonest(lines: readonly Line[], delimiters: readonly string[]): string {
   const counts = delimiters.map((each) => {
     return divided(recordsIn(lines, { delimiter: each, hasEscapes: false }), each)
@@ -151,7 +164,7 @@ function commonest(lines: readonly Line[], delimiters: readonly string[]): strin
   return most === 0 ? first : (behind ?? first)
 }
 
-/** Whether all commas are decimal ones: between digits, and after this delimiter. */
+/** Whether every comma is a decimal comma: between digits, and after the given delimiter. */
 function isDecimalBehind(lines: readonly Line[], delimiter: string): boolean {
   return lines.every(({ text }) => {
     const comma = text.indexOf(',')
@@ -161,7 +174,10 @@ function isDecimalBehind(lines: readonly Line[], delimiter: string): boolean {
   })
 }
 
-/** The index of a column, from 0. @param asked its number from 1, or its name */
+/**
+ * Returns the zero-based index of a column.
+ * @param asked its name, or its number counted from 1
+ */
 function columnOf(asked: string, names: readonly string[], width: number, file: string): number {
   const number = /^\d+$/.test(asked) ? Number(asked) : 0
   if (number > 0 && number <= width) return number - 1

@@ -1,4 +1,7 @@
-/** The lines of a text that comes in pieces. Only the piece and the line that it cuts are in memory. */
+/**
+ * Splits a text stream into lines. Only the current chunk and the unfinished line are held in
+ * memory.
+ */
 import { CommandFailure } from '../failure.js'
 
 export interface Line {
@@ -7,10 +10,13 @@ export interface Line {
   readonly number: number
 }
 
-/** More characters than a row can have, with its key, its value and all that quoting adds. */
+/** In characters. Exceeds the largest possible row: its key, its value and any quoting. */
 export const LINE_MAX = 4 * 1024 * 1024
 
-/** The lines that each piece completes. @throws {CommandFailure} for one longer than LINE_MAX */
+/**
+ * Yields the lines that each chunk completes.
+ * @throws {CommandFailure} if a line exceeds `LINE_MAX`
+ */
 export async function* linesOf(
   name: string,
   text: AsyncIterable<string>,
@@ -35,7 +41,10 @@ export async function* linesOf(
   yield [lineOf(rest)]
 }
 
-/** What ends the lines of a text; undefined until one has ended. Old programs for the Mac write CR alone. */
+/**
+ * Returns the text's line terminator, or undefined until a line has ended. Old Mac programs write a
+ * lone CR.
+ */
 function endIn(text: string): string | undefined {
   if (text.includes('\n')) return '\n'
   return /\r./.test(text) ? '\r' : undefined

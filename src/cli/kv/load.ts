@@ -1,8 +1,11 @@
 /**
- * `murmur kv import` and `verify`: every row of a file, in portions, of which a few are under way at a
- * time. Rows fail while the ring changes or a connection breaks, and are tried again. Nobody knows then whether they were
- * written, so another try has a stamp from before the first one: it undoes nothing that clients have written since. Where a key comes twice in a file the last line counts, so a portion waits for earlier
- * portions that hold one of its keys.
+ * Implements `murmur kv import` and `verify`. The rows of a file are sent in batches, a few of
+ * which are in flight at a time.
+ *
+ * Rows that fail, during a ring change or on a broken connection, are retried. If a row may already
+ * have been written, the retry uses a timestamp from before the first attempt, so that it cannot
+ * overwrite a later write by a client. If a key occurs twice in the file the last line wins, so a
+ * batch waits for earlier batches that share a key with it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { shown } from '../../base/shown.js'
@@ -17,29 +20,36 @@ import type { FileOptions, KvOptions } from './options.js'
 import { openRows, type FileRow, type RowsFile } from './rows-file.js'
 import { tokenOf } from '../../ring/token.js'
 
-/** Portions under way at a time: at most 4 MiB in memory, and the cluster has room for other clients. */
+/** Keeps memory use within 4 MiB and leaves the cluster capacity for other clients. */
 const UNDER_WAY = 4
-/** Tries of a row, and the pause between them: within these 6 s the cluster notices a node that is down. */
+/** The attempts for a row span 6 s, long enough for the cluster to detect a dead node. */
 const TRIES = 12
 const PAUSE_MS = 500
-/** For a portion. On a busy machine its rows may run into their deadlines one after the other. */
+/** Generous, because on a busy machine the rows of a batch may time out one after another. */
 const PATIENCE_MS = 60_000
-/** After so long without an answer a portion is not sent again: each try may last as long as PATIENCE_MS. */
+/**
+ * Retries stop after this long without a response, since each attempt may take up to `PATIENCE_MS`.
+ */
 const SILENCE_MS = 2 * PATIENCE_MS
-/** That the agent gives each row: the rows of a portion are all under way together. */
+/**
+ * The timeout that the agent applies to each row. The rows of a batch are processed concurrently.
+ */
 const TIMEOUT_MS = 5_000
-/** Keys that are named; the others are counted. */
+/** Keys beyond this number are only counted in the output. */
 const TOLD_MAX = 20
 
 type Result = CheckedAnswer<'POST /v1/kv/:keyspace'>['answer']['results'][number]
 
 export interface Sums {
-  /** Different keys. */
+  /** The number of distinct keys. */
   readonly rows: number
   readonly failed: readonly FailedRow[]
 }
 
-/** A row that could not be written or read: why, and what to do. Without a code no answer came. */
+/**
+ * A row that could not be written or read, with the cause and advice. `code` is absent if there was
+ * no response.
+ */
 export interface FailedRow {
   readonly key: string
   readonly code: string | null | undefined
@@ -103,13 +113,13 @@ export async function verifyFile(
   throw new CommandFailure(`${lacking} rows are missing or differ from ${file}.`)
 }
 
-/** Says what had to be guessed about a file, on stderr. */
+/** Prints to stderr the assumptions that were made about the file's format. */
 function tell({ name, notices }: RowsFile, { err }: CommandContext): void {
   for (const notice of notices) err.write(`${name}: ${notice}\n`)
 }
 
 type Judge = (row: FileRow, result: Result) => void
-/** What to do with the rows of a portion once it is answered. */
+/** Called with the rows of a batch once the batch has completed. */
 type After = (rows: readonly FileRow[]) => Promise<void>
 
 /** Sends the rows of files to one keyspace. */
@@ -118,11 +128,14 @@ export class Loading {
   private readonly options: KvOptions
   private readonly context: CommandContext
   private readonly url: string
-  /** Why each key failed; bounded by the keys of the file. */
+  /** The last error of each failed key. Bounded by the keys of the file. */
   private readonly failed = new Map<string, FailedRow>()
-  /** The latest moment that the agent has told; undefined where it is of an earlier release. */
+  /**
+   * The latest timestamp that the agent has reported. Undefined if the agent is too old to report
+   * one.
+   */
   private seen: string | undefined
-  /** Portions under way, by their keys; at most UNDER_WAY. */
+  /** The batches in flight, by their keys. At most `UNDER_WAY` entries. */
   private readonly busy = new Map<ReadonlySet<string>, Promise<void>>()
 
   constructor(keyspace: string, options: KvOptions, context: CommandContext) {
@@ -132,7 +145,7 @@ export class Loading {
     this.url = targetOf(options.api, context)
   }
 
-  /** Sends all rows of a file, a few portions at a time. */
+  /** Writes or reads all rows of a file, a few batches at a time. */
   async all(
     file: RowsFile,
     what: 'put' | 'get',
@@ -145,14 +158,15 @@ export class Loading {
       throw wrongUse(`${file.name} contains no rows. Expected a CSV file or one key per line.`)
     await this.untilKeyspace(first.value)
     const progress = await progressFor(this.context, file.size !== undefined)
-    // The signal ends this process as it would without a listener, but first the terminal gets its cursor back.
+    // Restore the terminal's cursor, then re-raise the signal so that it terminates the process as
+    // usual.
     const forget = this.context.onStop((signal) => {
       progress.end()
       forget()
       process.kill(process.pid, signal)
     })
     const keys = new Distinct()
-    // Where one portion fails for good, the others end with the rows that they have.
+    // If one batch fails permanently, the other workers stop after their current batch.
     const course = { isOver: false }
     let done = 0
     const work = async (begun?: readonly FileRow[]): Promise<void> => {
@@ -178,7 +192,7 @@ export class Loading {
     return { rows: keys.count, failed: [...this.failed.values()] }
   }
 
-  /** Reads some keys once, without trying again; no results where no answer comes. */
+  /** Reads keys without retrying after a failed request. */
   async look(keys: readonly string[]): Promise<readonly Result[]> {
     return keys.length === 0 ? [] : this.tried(() => this.ask({ get: keys }), 1)
   }
@@ -187,7 +201,7 @@ export class Loading {
     this.context.out.write(`${this.options.json ? JSON.stringify(json, null, 2) : text}\n`)
   }
 
-  /** Waits for a keyspace that was created a moment ago, and is not agreed on yet. */
+  /** Waits for a keyspace that has just been created and is not committed yet. */
   private async untilKeyspace(rows: readonly FileRow[]): Promise<void> {
     const get = rows.slice(0, 1).map(({ key }) => key)
     for (let tries = 1; tries < TRIES; tries++) {
@@ -198,7 +212,7 @@ export class Loading {
     }
   }
 
-  /** Does the work of a portion once all earlier portions that hold one of its keys are done. */
+  /** Runs `work` once all earlier batches that share a key with `rows` have completed. */
   private async afterSameKeys(rows: readonly FileRow[], work: () => Promise<void>): Promise<void> {
     const before = [...this.busy].filter(([keys]) => rows.some(({ key }) => keys.has(key)))
     const keys = new Set(rows.map(({ key }) => key))
@@ -211,7 +225,7 @@ export class Loading {
     }
   }
 
-  /** Sends a portion, and again the rows that failed, up to TRIES times. */
+  /** Sends a batch and retries the failed rows, for up to `TRIES` attempts. */
   private async sendPortion(
     rows: readonly FileRow[],
     what: 'put' | 'get',
@@ -219,10 +233,13 @@ export class Loading {
   ): Promise<void> {
     const before = this.seen
     let since = performance.now()
-    /** With the stamp that they are sent with. */
+    /** The groups of rows still to send, each with the timestamp to use. */
     let left: readonly (readonly [readonly FileRow[], string | undefined])[] = [[rows, undefined]]
     for (let tries = 1; left.length > 0; tries++) {
-      /** No replica has these: they get a new stamp, so that nothing that was written before the import hides them. */
+      /**
+       * Rows that reached no replica. They get a new timestamp, so that writes from before the
+       * import cannot shadow them.
+       */
       const undone: FileRow[] = []
       const doubtful: FileRow[] = []
       for (const [some, stamp] of left) {
@@ -251,10 +268,10 @@ export class Loading {
   }
 
   /**
-   * The results; none where no answer came.
+   * Makes one attempt, and returns no results if the request fails.
    *
-   * @param since when the last answer came
-   * @throws {CommandFailure} where none came the last time either
+   * @param since the time of the last response
+   * @throws {CommandFailure} if the final attempt fails
    */
   private async tried(
     asking: () => Promise<readonly Result[]>,
@@ -270,7 +287,10 @@ export class Loading {
     }
   }
 
-  /** @param stamp a moment from before the first try; undefined: this is the first */
+  /**
+   * @param stamp a timestamp from before the first attempt, or undefined to let the agent assign
+   *   one
+   */
   private async send(
     rows: readonly FileRow[],
     what: 'put' | 'get',
@@ -281,7 +301,8 @@ export class Loading {
     const isLarge = only !== undefined && rows.length === 1 && !fitsInBatch(only)
     if (isLarge) {
       const { key, value, encoding } = forBatch(only)
-      // Agents that tell no moment may not know `encoding` either, and would store the base64.
+      // An agent that reports no timestamp may not support `encoding` either, and would store the
+      // base64 text.
       if (this.seen === undefined || encoding === undefined || !fitsInBatch({ key, value }))
         return [await this.putLarge(only, stamp)]
       return this.ask({ put: [[key, value]], encoding }, stamp)
@@ -290,14 +311,17 @@ export class Loading {
     return this.ask({ put, ...(only?.encoding && { encoding: only.encoding }) }, stamp)
   }
 
-  /** Writes a row by a request of its own, whose body is the value as it is: JSON would make it longer. */
+  /**
+   * Writes a row in a separate request with the raw value as its body, since JSON encoding would
+   * make it longer.
+   */
   private async putLarge({ key, value }: FileRow, stamp: string | undefined): Promise<Result> {
     const { keyspace, options, url } = this
     const given = { keyspace, key, level: options.level, stamp, body: value }
     const how = { patience: PATIENCE_MS }
     return ask(url, 'PUT /v1/kv/:keyspace/:key', given, how).catch((thrown: unknown) => {
       if (!(thrown instanceof CommandFailure) || thrown.code === '') throw thrown
-      // The failure does not say whether replicas may have the row.
+      // The error does not show whether a replica has the row, so assume that one may.
       return { error: { code: thrown.code, message: thrown.message, stamp: '' } }
     })
   }
@@ -318,7 +342,10 @@ function isRefused(result: Result): result is Extract<Result, { error: { message
   return 'error' in result
 }
 
-/** Whether a refusal may pass by itself. @param code undefined where no answer came */
+/**
+ * Whether a retry may succeed.
+ * @param code undefined if there was no response
+ */
 function isPassing(code: string | null | undefined): boolean {
   return !code || !['kv.no-keyspace', 'kv.too-long', 'kv.clock', 'kv.guarded'].includes(code)
 }
@@ -333,12 +360,14 @@ function listed(what: string, keys: readonly string[]): string[] {
   return [`${what}: ${keys.slice(0, TOLD_MAX).map(shown).join(', ')}${more}`]
 }
 
-/** Failures as --json prints them. */
 export function printed(failed: readonly FailedRow[]): readonly Pick<FailedRow, 'key' | 'why'>[] {
   return failed.map(({ key, why }) => ({ key, why }))
 }
 
-/** Sentences about rows that failed. @param again what to do where that may help */
+/**
+ * Summarizes the failed rows.
+ * @param again advice that is shown if some failures are transient
+ */
 export function failureText(failed: readonly FailedRow[], again = ''): string {
   const rows = failed.length === 1 ? '1 row' : `${failed.length} rows`
   const guarded = failed.filter(isGuarded).length
@@ -360,13 +389,16 @@ const utf8 = new TextEncoder()
  */
 class Distinct {
   count = 0
-  /** The hashes, two words each; 0 and 0 where a place is free. At most half of the places are taken. */
+  /**
+   * The hashes, as pairs of 32-bit words. A pair of zeros is an empty slot. The load factor is at
+   * most one half.
+   */
   private words = new Uint32Array(2048)
 
   add(key: string): void {
     if (this.count * 4 >= this.words.length) this.grow()
     const { hi, lo } = tokenOf(utf8.encode(key))
-    // A hash of 0 would look like a free place, and counts as 1.
+    // A hash of 0 would look like an empty slot, so it is stored as 1.
     if (this.put(hi >>> 0, hi === 0 && lo === 0 ? 1 : lo >>> 0)) this.count++
   }
 
@@ -391,19 +423,20 @@ class Distinct {
 }
 
 /**
- * Most rows of one request, so that its rows are answered well within PATIENCE_MS. Where an agent has to write them
- * one by one, UNDER_WAY such requests take half of the operations that it has at a time.
+ * Small enough for a batch to complete well within `PATIENCE_MS`. If an agent has to write the rows
+ * individually, `UNDER_WAY` batches use half of its limit on concurrent operations.
  */
 const ROWS = 500
-/** Bytes of a request as JSON; an agent takes 1 MiB. */
+/** The limit for a request's JSON body. An agent accepts 1 MiB. */
 const REQUEST_BYTES = 900 * 1024
 
 /**
- * Rows in portions that an agent takes in one request: of one encoding, bounded in number and in bytes. Of a
- * key that comes twice in a portion the last row counts; a row that is larger than a request is a portion by itself.
+ * Groups rows into batches that fit in one request: a single encoding, and limited in rows and
+ * bytes. If a key occurs twice in a batch, the last row wins. An oversized row forms its own batch.
  */
 async function* portionsOf(rows: RowsFile['rows']): AsyncGenerator<FileRow[], void> {
-  // One for each encoding: a snapshot, which has each key once, may change between them from row to row.
+  // One open batch per encoding. In a snapshot, whose keys are unique, the encoding may alternate
+  // from row to row.
   const open = new Map<FileRow['encoding'], { rows: Map<string, FileRow>; bytes: number }>()
   for await (const some of rows)
     for (const row of some) {
@@ -424,14 +457,20 @@ async function* portionsOf(rows: RowsFile['rows']): AsyncGenerator<FileRow[], vo
   for (const portion of open.values()) yield [...portion.rows.values()]
 }
 
-/** The most bytes of a row that is not measured: as many as a request takes have room there. */
+/**
+ * Rows that cannot exceed this size are not measured exactly, because a full batch of them fits in
+ * a request.
+ */
 const SHORT = REQUEST_BYTES / ROWS
-/** The most bytes that JSON makes of one letter: \u0000. */
+/** The worst case is an escape such as \u0000. */
 const LETTER = 6
 
 type BatchRow = Pick<FileRow, 'key' | 'value' | 'encoding'>
 
-/** Every row that agents take fits into a batch as base64. A request of its own has the key in its path, which does not take every key. */
+/**
+ * Encodes a row as base64 if it is too large as JSON text. Every valid row fits in a batch that
+ * way, whereas a single-row request carries the key in its path, which not every key allows.
+ */
 export function forBatch(row: BatchRow): BatchRow {
   if (row.encoding !== undefined || fitsInBatch(row)) return row
   return { key: row.key, value: Buffer.from(row.value).toString('base64'), encoding: 'base64' }
@@ -442,22 +481,25 @@ function fitsInBatch(row: Pick<FileRow, 'key' | 'value'>): boolean {
   return sizeOf(row) <= REQUEST_BYTES
 }
 
-/** The most bytes that a row takes in a request: JSON and a comma. */
+/** Returns an upper bound on the size of a row in a request: its JSON and a comma. */
 function sizeOf({ key, value }: Pick<FileRow, 'key' | 'value'>): number {
   const most = LETTER * (key.length + value.length) + '["",""],'.length
   if (most <= SHORT) return most
   return Buffer.byteLength(JSON.stringify([key, value])) + 1
 }
 
-/** What is wrong with a row; `earlier`: release 0.1.0 read its line so, and wrote that. */
+/**
+ * How a stored row differs from the file. `earlier` means that it matches how version 0.1.0 parsed
+ * the line.
+ */
 type Kind = 'missing' | 'different' | 'earlier'
 
-/** Which rows of a file are not in the cluster as the file has them. */
+/** Collects the keys whose stored rows do not match the file. */
 class Verdict {
   /** Bounded by the keys of the file. */
   private readonly kinds = new Map<string, Kind>()
 
-  /** Judges a row by what the cluster has under its key. Where a key comes twice, the last row counts. */
+  /** Compares a row with the stored value. If a key occurs twice, the last row wins. */
   judge(row: FileRow, result: Result): void {
     this.kinds.delete(row.key)
     if (!('found' in result) || (result.found && result.value === row.value)) return
@@ -466,7 +508,7 @@ class Verdict {
     this.kinds.set(row.key, isEarlier ? 'earlier' : result.found ? 'different' : 'missing')
   }
 
-  /** Missing rows that release 0.1.0 may have written under another key. */
+  /** Returns the missing rows that version 0.1.0 may have written under a different key. */
   doubtful(rows: readonly FileRow[]): readonly FileRow[] {
     return rows.filter((row) => {
       const [key] = row.earlier()
@@ -474,7 +516,7 @@ class Verdict {
     })
   }
 
-  /** @param result what stands under that other key */
+  /** @param result the value stored under the key that version 0.1.0 would have used */
   judgeEarlier(row: FileRow, result: Result | undefined): void {
     const [, value] = row.earlier()
     if (result !== undefined && 'found' in result && result.found && result.value === value)

@@ -1,7 +1,7 @@
 /**
- * The rows of a file, one after the other. The file is a table, whose first column is the key and the
- * rest the value, or a list of words, each with the number of its line as its value. Only a few rows are
- * in memory at a time.
+ * Streams the rows of an import file. The file is either a table, with the key in the first column
+ * and the value in the rest, or a list of keys whose values are their line numbers. Only a few rows
+ * are in memory at a time.
  */
 import { Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
@@ -18,30 +18,30 @@ import { wrongUse } from '../failure.js'
 export interface FileRow {
   readonly key: string
   readonly value: string
-  /** Set where the bytes of the value are no text: `value` has them in base64. */
+  /** Set if the value is not valid text and is therefore base64-encoded. */
   readonly encoding?: 'base64'
-  /** How release 0.1.0 read the same line. @see earlierRow */
+  /** Parses the same line as version 0.1.0 did. See `earlierRow`. */
   readonly earlier: () => readonly [key: string, value: string]
 }
 
 export interface RowsFile {
-  /** For messages. */
+  /** The name to use in messages. */
   readonly name: string
-  /** How many rows there are; undefined for a pipe, which can be read only once. */
+  /** The number of rows. Undefined for a pipe, which can be read only once. */
   readonly size: number | undefined
-  /** What had to be guessed, a sentence each, with the flag that decides it. */
+  /** One sentence for each assumption about the format, with the flag that overrides it. */
   readonly notices: readonly string[]
-  /** In the pieces in which the file is read. */
+  /** The rows, grouped by the chunks in which the file is read. */
   readonly rows: AsyncIterable<readonly FileRow[]>
 }
 
 const FIRST_TWO = [0, 1] as const
 
 /**
- * Opens a file of rows. A file is read through once before its first row is given, of a pipe only the
- * beginning.
+ * Opens an import file. A regular file is scanned completely before its first row is yielded; of a
+ * pipe, only the beginning is scanned.
  *
- * @throws {CommandFailure} when it cannot be read
+ * @throws {CommandFailure} if the file cannot be read
  */
 export async function openRows(
   file: string,
@@ -73,8 +73,9 @@ export async function openRows(
 }
 
 /**
- * The source as UTF-8 where its lines have different encodings, as when a shell appended to the file.
- * Such a file is short and written by hand: one that does not fit into the head is left as it is.
+ * Converts a source whose lines have different encodings to UTF-8. This happens when a shell
+ * appends to a file. Such files are short and handwritten, so a source longer than its head is left
+ * unchanged.
  */
 function unmixed(source: Source): Source {
   if (source.goesOn || !isMixed(source.head)) return source
@@ -82,24 +83,25 @@ function unmixed(source: Source): Source {
     const head = Buffer.from(wholeText(source.head))
     return { ...source, head, bytes: () => Readable.from([head]) }
   } catch {
-    // `textOf` below names the line that is wrong.
+    // `textOf` will report the invalid line.
     return source
   }
 }
 
-/** The whole lines in the head of a source. */
+/** Returns the complete lines in the head of a source. */
 async function sampleOf(
   { name, head, goesOn }: Source,
   encoding: string,
 ): Promise<readonly Line[]> {
-  // As a stream, like the rows: otherwise some releases of Node take Windows-1252 for Latin-1, which has no €.
+  // Decode in streaming mode, like the rows. Otherwise some Node versions treat Windows-1252 as
+  // Latin-1, which has no €.
   const text = decoderFor(encoding, false).decode(head, { stream: true })
   const lines: Line[] = []
   for await (const some of linesOf(name, Readable.from([text]))) lines.push(...some)
   return goesOn && lines.length > 1 ? lines.slice(0, -1) : lines
 }
 
-/** All records of a source, in the pieces in which they come. */
+/** Yields all records of a source, chunk by chunk. */
 async function* recordsOf(
   source: Source,
   encoding: string,
@@ -173,8 +175,8 @@ function hasUtf8Mark([first, second, third]: Uint8Array): boolean {
 }
 
 /**
- * @param fatal whether the decoder refuses bytes that are no text, instead of replacing them
- * @throws {CommandFailure} when there is no such encoding
+ * @param fatal whether the decoder throws on invalid bytes instead of replacing them
+ * @throws {CommandFailure} if the encoding is unknown
  */
 function decoderFor(encoding: string, fatal: boolean): TextDecoder {
   try {
@@ -185,7 +187,10 @@ function decoderFor(encoding: string, fatal: boolean): TextDecoder {
   }
 }
 
-/** The text of a source. @throws {CommandFailure} naming the first line that is no text */
+/**
+ * Yields the text of a source.
+ * @throws {CommandFailure} naming the first line that cannot be decoded
+ */
 async function* textOf(
   { name, head, bytes }: Source,
   encoding: string,
@@ -220,7 +225,10 @@ function linesIn(text: string): number {
   return lines
 }
 
-/** The text before the first fault of a piece. The piece may begin in the middle of a character. */
+/**
+ * Returns the text before the first invalid byte of a chunk. The chunk may begin in the middle of a
+ * character.
+ */
 function soundPart(piece: Uint8Array, encoding: string): string {
   const first = encoding === 'utf-8' ? piece.findIndex((byte) => byte >> 6 !== 0b10) : 0
   const text = decoderFor(encoding, false).decode(piece.subarray(Math.min(first, 3)))
@@ -230,7 +238,8 @@ function soundPart(piece: Uint8Array, encoding: string): string {
 function notText(name: string, head: Uint8Array, line: number, encoding: string): string {
   if (head[0] === 0x50 && head[1] === 0x4b)
     return `${name} is a workbook or an archive, not a text file. Save the table as "CSV UTF-8".`
-  // Only UTF-16, which is told by its mark or its zeros, has zeros in text.
+  // Zero bytes occur in text only in UTF-16, which would have been detected by its byte-order mark
+  // or its zeros.
   if (encoding === 'utf-8' && head.includes(0))
     return `${name} is not a text file. Decompress it if necessary. Expected a CSV file or one key per line.`
   const where = `${name} is not valid ${encoding.toUpperCase()} (line ${line})`

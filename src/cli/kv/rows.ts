@@ -1,4 +1,4 @@
-/** `murmur kv put`, `get`, `delete` and `replicas`: one row. */
+/** Implements the single-row commands `murmur kv put`, `get`, `delete` and `replicas`. */
 import { shown } from '../../base/shown.js'
 import type { CommandContext } from '../command-context.js'
 import { ask, type AskLimits } from '../client/api.js'
@@ -7,7 +7,10 @@ import { replicaLines } from '../layout/replicas.js'
 import { targetOf } from '../local/target.js'
 import type { KvOptions } from './options.js'
 
-/** Above the deadline of the agent, which waits for replicas: its answer says more than none. */
+/**
+ * The timeout exceeds the agent's own timeout for replicas, whose error is more informative than a
+ * client timeout.
+ */
 const HOW: AskLimits = { patience: 10_000 }
 
 export async function putRow(

@@ -1,4 +1,7 @@
-/** The bytes of a file or of a pipe; `-` is standard input. A file can be read twice, a pipe cannot. */
+/**
+ * Reads the bytes of a file or a pipe; `-` is standard input. A file can be read twice, a pipe
+ * cannot.
+ */
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -7,12 +10,15 @@ import { errorCodes } from '../../base/thrown.js'
 import type { CommandContext } from '../command-context.js'
 import { CommandFailure, wrongUse } from '../failure.js'
 
-/** Bytes at the beginning from which encoding and format are guessed; they hold hundreds of usual rows. */
+/**
+ * The size of the prefix from which encoding and format are guessed. It holds hundreds of typical
+ * rows.
+ */
 const HEAD = 64 * 1024
 const PIECE = 256 * 1024
 
 export interface Source {
-  /** For messages. */
+  /** The name to use in messages. */
   readonly name: string
   /** The first bytes. */
   readonly head: Uint8Array
@@ -41,7 +47,10 @@ export async function openSource(file: string, context: CommandContext): Promise
   return { ...source, head: new Uint8Array(), goesOn: false }
 }
 
-/** Standard input that is not read to its end keeps the process alive for as long as its writer is silent. */
+/**
+ * Closes standard input. Unread input would keep the process alive for as long as the writer stays
+ * idle.
+ */
 export function closeSource(file: string, context: CommandContext): void {
   if (file === '-' && context.input instanceof Readable) context.input.destroy()
 }

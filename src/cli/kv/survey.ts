@@ -1,6 +1,6 @@
 /**
- * Reads through a file before anything is written: counts its rows, and finds what its format leaves
- * open, so that the user is told how it is taken and which flag says otherwise.
+ * Scans an import file before anything is written. Counts its rows and detects ambiguities in its
+ * format, so that the user can be shown each assumption and the flag that overrides it.
  */
 import { beginningOf, shown } from '../../base/shown.js'
 import { cellsOf, escapesIn } from './cells.js'
@@ -10,33 +10,35 @@ import type { FileOptions } from './options.js'
 
 /** A line of YAML, of an .env or .ini file, or a comment there. */
 const SETTING = /^\s*(?:[#;[]|---|- |(?:export )?[\w."'-]+\s*(?::(?:\s|$)|=))/
-/** The line below the header of a table that psql, mysql or cqlsh drew for people. */
+/** The rule below the header of a table printed by psql, mysql or cqlsh. */
 const DRAWN = /^\s*[+|-]?-{2,}[+|-][-+|]*\s*$/
 
-/** A line of JSON, as programs write it for people or one value a line. */
+/** A line of pretty-printed JSON or of JSON Lines. */
 const JSON_LINE = /^\s*(?:[[\]{}"]|-?\d|true\b|false\b|null\b)/
 
-/** Characters of a cell that are quoted to the user. */
+/** How many characters of a cell are quoted in a notice. */
 const QUOTED = 40
 
 export class Survey {
-  /** Rows that are not blank. */
+  /** The number of non-blank rows. */
   rows = 0
   private narrowest = Infinity
   private widest = 0
   /** How many columns there are up to the last one that any row fills. */
   private filled = 0
-  /** Whether a row has values and no key: nothing can be written of it. */
+  /** Whether some row has values but no key, and so cannot be written. */
   private lacksKey = false
-  /** The first row that has one cell alone: in a table of several columns it may be a title. */
+  /** The first row with a single cell. In a multi-column table it may be a title. */
   private alone: Line | undefined
   /** The cells of the first row; bounded by LINE_MAX. */
   private first: readonly string[] = []
   /** The cells of the second row; bounded by LINE_MAX. */
   private second: readonly string[] = []
-  /** What backslashes tell, see `escapesIn`; at most three. */
+  /** The distinct results of `escapesIn` so far; at most three. */
   private readonly escapes = new Set<'yes' | 'no' | 'maybe'>()
-  /** How many lines of a list of words are like those of a file of settings, of JSON, and of drawn tables. */
+  /**
+   * For a list of keys: how many lines look like configuration, like JSON, and like table rules.
+   */
   private settings = 0
   private json = 0
   private drawn = 0
@@ -76,12 +78,12 @@ export class Survey {
     return this.filled <= 2 && this.widest > 2 && this.narrowest === this.widest
   }
 
-  /** Whether the file shows that its backslashes escape. */
+  /** Whether the file clearly uses backslash escapes. */
   get hasEscapes(): boolean {
     return this.escapes.has('yes') && !this.escapes.has('no')
   }
 
-  /** What had to be guessed: how the file is taken, and the flag that says otherwise. */
+  /** Describes each assumption about the format, with the flag that overrides it. */
   notices(sample: readonly Line[], format: Format, options: FileOptions): readonly string[] {
     const { delimiter, columns, isHeaderKnown, above, titles } = format
     const lines = sample.filter(({ number }) => number > above)
@@ -141,14 +143,13 @@ function otherwise(delimiter: string | undefined, rival: string): string {
         `${nameOf(rival)}. Use ${flag} to split at that instead.`
 }
 
-/** A delimiter in a message. */
 function nameOf(delimiter: string): string {
   return delimiter === '\t' ? 'tab' : `"${delimiter}"`
 }
 
 /**
- * Whether the first row looks like the names of columns. A number is no name, an empty cell neither, and
- * `key1` above `key2` is the first of many keys.
+ * Whether the first row looks like column names. Numbers and empty cells are not names, and neither
+ * is `key1` above `key2`.
  */
 function isLikeNames(
   [key = '', value = '']: readonly string[],

@@ -1,4 +1,4 @@
-/** Which PostgreSQL takes writes, and why the ones before it do not any more, as text. */
+/** Formats the current PostgreSQL primary, and why each previous primary lost the role. */
 import { databaseName, type DatabaseStory } from '../../client/database-answers.js'
 import { plain, type Colours } from '../command-context.js'
 import { formerLine } from './former-primary.js'

@@ -8,7 +8,7 @@ import { formatTolerance } from './headline.js'
 
 type Finding = DoctorAnswer['findings'][number]
 
-/** @param url of the agent, which serves the runbook */
+/** @param url the URL of the agent, which serves the runbook */
 export function doctorLines(doctor: DoctorAnswer, url: string, format: TextFormat): string[] {
   if (doctor.findings.length === 0) return ['No problems found.']
   return [
@@ -38,7 +38,8 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
   if (first === undefined) return []
   const impact = summarizeImpact(findings)
   const steps = formatSteps(first, format)
-  // Unless something is critical, the section on the node that is down has the procedure.
+  // Unless a finding is critical, link to the runbook section on a down node, which has the
+  // procedure.
   const { code } =
     (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ?? first
   return [

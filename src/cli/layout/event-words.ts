@@ -1,4 +1,4 @@
-/** What an agent said, in words: for a terminal, and for the dashboard. */
+/** Formats an agent's events as text, for the terminal and the dashboard. */
 import * as v from 'valibot'
 import { allShown } from '../../base/shown.js'
 import { isHostId } from '../../gossip/identity.js'
@@ -15,7 +15,9 @@ const schema = v.looseObject({
 
 export type ToldEvent = v.InferOutput<typeof schema>
 
-/** To be shown to people; undefined for what is no event of an agent. */
+/**
+ * Parses an event and escapes it for display. Returns undefined if the data is not an agent event.
+ */
 export function readEvent(data: string): ToldEvent | undefined {
   try {
     const read = v.safeParse(schema, JSON.parse(data))
@@ -25,21 +27,23 @@ export function readEvent(data: string): ToldEvent | undefined {
   }
 }
 
-/** The same without time and columns: `member.down n3 suspected by n1 (phi 8.1)`. */
+/**
+ * Formats an event without its time or column padding: `member.down n3 suspected by n1 (phi 8.1)`.
+ */
 export function eventWords(event: ToldEvent): string {
   return [event.event, event.node ?? '', eventDetails(event)]
     .filter((part) => part !== '')
     .join(' ')
 }
 
-/** Fields that are left out: they stand in columns of their own, or are of use to programs only. */
+/** Fields that have their own columns or are useful only to programs. */
 const UNSAID = new Set(['time', 'level', 'event', 'node', 'hostId', 'agent', 'id', 'steps'])
-/** A member is known by its name; its new generation matters when it comes up. */
+/** Also hidden in member events, where the name is enough to identify the member. */
 const UNSAID_OF_MEMBERS = new Set(['address', 'incarnation'])
 
 const accuser = v.looseObject({ name: v.string(), phi: v.nullish(v.number()) })
 
-/** All that there is to know beside its kind and its node. */
+/** Formats the fields of an event other than its kind and node. */
 export function eventDetails(event: ToldEvent): string {
   const ofMember = event.event.startsWith('member.')
   const parts = Object.entries(event)

@@ -1,14 +1,13 @@
 /**
- * `status` in the room that a terminal has. Columns give way one after another; where rows are few,
- * nodes that are well do, and the dead and the last line stay. Through a pipe nothing of this
- * applies: scripts get nodetool's table.
+ * Fits `status` to the terminal. Columns are dropped one by one. If height is short, healthy nodes
+ * are dropped first, so dead nodes and the summary line remain. Piped output is not fitted: scripts
+ * get nodetool's table.
  */
 import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Output } from '../command-context.js'
 import { clip, visibleLength, wrap } from '../terminal/clip.js'
 import { listedNodes, nodeTable, statusLines, summaryLine, type StatusLook } from './status.js'
 
-/** For a terminal or a pipe. */
 export function statusFor(
   { terminal, columns }: Pick<Output, 'terminal' | 'columns'>,
   status: ClusterStatus,
@@ -17,7 +16,7 @@ export function statusFor(
   return terminal ? statusWithin(status, look, columns) : statusLines(status, look)
 }
 
-/** At most so many columns wide, and with `rows` at most so many lines high. */
+/** Formats the status within the given width and, optionally, height. */
 export function statusWithin(
   status: ClusterStatus,
   look: StatusLook,
@@ -30,7 +29,7 @@ export function statusWithin(
   return [...worstFirst(status, look, columns, rows - last.length - 1), '', ...last]
 }
 
-/** What gives way, from the first: the host id is in `status -r --json` too. */
+/** Successively narrower layouts. The host ID goes first, as `status -r --json` has it too. */
 const LESS: readonly Pick<StatusLook, 'short' | 'without'>[] = [
   {},
   { short: true },
@@ -52,7 +51,7 @@ function narrowed(
   return lines.map((line) => clip(line, columns))
 }
 
-/** One table for all datacenters, with a line for those that have no room. */
+/** Formats one table for all datacenters, with a line that counts the nodes that do not fit. */
 function worstFirst(
   status: ClusterStatus,
   look: StatusLook,
@@ -69,12 +68,12 @@ function worstFirst(
     : [...table, clip(`and ${hidden.length} more: ${countsOf(hidden)}`, columns)]
 }
 
-/** What needs somebody comes first. */
+/** A sort key that puts the nodes that need attention first. */
 export function rank({ liveness, state }: NodeStatus): number {
   return liveness === 'down' ? 0 : liveness === 'suspect' ? 1 : state !== 'normal' ? 2 : 3
 }
 
-/** `3 down, 90 up` */
+/** For example `3 down, 90 up`. */
 function countsOf(nodes: readonly NodeStatus[]): string {
   const count = (liveness: string): number =>
     nodes.filter((node) => node.liveness === liveness).length

@@ -1,10 +1,13 @@
-/** Why a PostgreSQL does not take writes any more, for people. */
+/** Explains why a PostgreSQL instance is no longer the primary. */
 import type { DatabaseStory } from '../../client/database-answers.js'
 import { dayAndTime, duration } from './time.js'
 
 type Term = DatabaseStory['terms'][number]
 
-/** One term of a former primary, and why it ended, as far as the store and the asked agent know. */
+/**
+ * Formats the term of a former primary and why it ended, as far as the store and the queried agent
+ * know.
+ */
 export function formerLine({ primary, node, since, until, silentSince }: Term): string {
   const term = `${primary}, from ${dayAndTime(Date.parse(since))}`
   if (until === null) return `${term}.`

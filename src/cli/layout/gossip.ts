@@ -1,6 +1,7 @@
 /**
- * `gossipinfo` and `failuredetector` as nodetool prints them. What a node says of itself once a
- * generation has version 0 here: it came with the introduction, not as a fact that changes.
+ * Formats `gossipinfo` and `failuredetector` as nodetool does. Fields that are fixed for a
+ * generation are shown with version 0, because they arrive with the member's identity rather than
+ * as versioned metadata.
  */
 import type { GossipMember, GossipTable } from '../../client/answers.js'
 import { natural } from '../../base/natural.js'
@@ -39,8 +40,7 @@ const TOKENS = 'tokens'
 const RING = 'ring'
 
 /**
- * The value of a fact as text. The ring fact is decoded; of other facts that are no text only the
- * size is shown.
+ * Formats a metadata value. The ring entry is decoded; other binary values are shown only by size.
  */
 function factText(
   { key, text, size }: GossipMember['facts'][number],
@@ -57,15 +57,15 @@ function tokensState(member: GossipMember): string {
 }
 
 /**
- * What the node says of itself, not what is believed of it: one that is down is still NORMAL, as in
- * Cassandra.
+ * The status that the node announced, not its liveness: as in Cassandra, a down node is still
+ * NORMAL.
  */
 function standing(member: GossipMember): string {
   if (member.gone === null) return 'NORMAL'
   return member.gone === 'left' ? 'LEFT' : `removed,${member.hostId}`
 }
 
-/** `apiAddress` is API_ADDRESS. */
+/** Converts a key such as `apiAddress` to API_ADDRESS. */
 function stateName(key: string): string {
   return key
     .replace(/([a-z0-9])([A-Z])/g, '$1_$2')
@@ -73,7 +73,7 @@ function stateName(key: string): string {
     .toUpperCase()
 }
 
-/** One line for each other node; `?` where this agent does not observe it. */
+/** One line for each other node. Phi is `?` for nodes that this agent does not monitor. */
 export function failureDetectorLines(table: GossipTable): string[] {
   const others = inOrder(table).filter((member) => !member.self && member.gone === null)
   const line = (endpoint: string, phi: string): string =>

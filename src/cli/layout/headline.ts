@@ -9,7 +9,7 @@ import { getStepMessages } from '../../client/received-advice.js'
 export interface Headline {
   /** The cause, as one sentence. */
   readonly says: string
-  /** What the findings mean for users; '' if there are none, or the agent does not say. */
+  /** What the findings mean for users. Empty if there are none, or the agent reports no impact. */
   readonly impact: string
   readonly steps: readonly string[]
   /** All steps as one paragraph. */

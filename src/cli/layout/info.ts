@@ -1,6 +1,6 @@
 /**
- * `info` as nodetool prints it, without what does not exist here, and at the end what nodetool does
- * not know.
+ * Formats `info` as nodetool does, without the fields that do not apply and with murmur's own
+ * fields at the end.
  */
 import { formatBuild } from '../../cluster/reports/build-info.js'
 import type { Info } from '../../client/answers.js'
@@ -8,7 +8,7 @@ import { loadText } from './status.js'
 
 const MEBI = 1024 * 1024
 
-/** @param tokens all of them, where they are wanted */
+/** @param tokens the node's tokens, if they are to be listed */
 export function infoLines(info: Info, tokens?: readonly string[]): string[] {
   const { up, suspect, down } = info.members
   const rows: readonly (readonly [string, string])[] = [

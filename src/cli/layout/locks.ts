@@ -1,4 +1,7 @@
-/** Locks as text: those that are held as a table, what changes, and one of them as a story. */
+/**
+ * Formats locks for the terminal: the table of held locks, changes, and the detailed report on one
+ * lock.
+ */
 import type {
   HeldLockAnswer,
   LockChange,
@@ -18,7 +21,7 @@ export function lockLines(locks: readonly HeldLockAnswer[], now: number): string
   return trimmedLines([['Lock', 'Holder', 'Token', 'Since', 'Waiting', 'Note'], ...rows])
 }
 
-/** What `locks --watch` prints of one change. */
+/** Formats one change for `locks --watch`. */
 export function changeLines(change: LockChange, now: number, colours: Colours = plain): string[] {
   const when = colours.dim(clockTime(now))
   if (change.event === 'unanswered') return [`${when}  ${change.why}`]
@@ -29,7 +32,7 @@ export function changeLines(change: LockChange, now: number, colours: Colours = 
   return [...held, ...change.free.map((name) => `${when}  ${colours.bold(name)}  free`)]
 }
 
-/** Tells a user why a lock is not to be had yet. */
+/** Explains why a lock cannot be acquired yet. */
 export function waitingWords(name: string, { why, holder }: LockObstacle): string {
   if (holder !== null) return `Lock ${name} is held by ${holder.name}${asNote(holder.note)}.`
   if (why === 'majority') return `Lock ${name} is waiting for a quorum of lock voters.`
@@ -71,7 +74,7 @@ function headline(
   return `${lock} is held by ${holder.name}${since}, token ${token}${asNote(holder.note)}.`
 }
 
-/** Who waits, and for what. */
+/** Lists the waiters and what must happen before the lock is granted. */
 function prospect({ state, holder, voters }: LockStory): string {
   const waiting = [...new Set(voters.flatMap((voter) => (voter.answers ? voter.waiting : [])))]
   const who = waiting.length === 0 ? 'No waiters.' : `Waiting: ${nameList(waiting)}.`

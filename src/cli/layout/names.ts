@@ -1,12 +1,14 @@
-/** Names of nodes in a line, and whom a cluster waits for. Browsers read this too. */
+/**
+ * Formats lists of node names and the nodes that the cluster is waiting for. Also used in the
+ * browser.
+ */
 import { findAwaited } from '../../base/legacy-text.js'
 import { natural } from '../../base/natural.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 
-/** Most names that are written out; further ones are counted. */
 const NAMES_SHOWN = 6
 
-/** The names in order; beyond a handful only their number. */
+/** Joins the names in natural order. Those beyond the first few are only counted. */
 export function nameList(names: readonly string[]): string {
   const sorted = [...names].sort(natural)
   const more = sorted.length - NAMES_SHOWN
@@ -15,11 +17,11 @@ export function nameList(names: readonly string[]): string {
     : sorted.join(', ')
 }
 
-/** Whom the cluster waits for, grouped by what for: `n2, n3 (the same view)`. */
+/** Groups the awaited nodes by reason, as in `n2, n3 (the same view)`. */
 export function waitsOf(waitingFor: ClusterStatus['waitingFor']): string[] {
   const reasons = [...new Set(waitingFor.map((wait) => wait.for))]
   return reasons.map((reason) => {
-    // What a change waits for is a sentence with names of its own.
+    // The reason for a blocked ring change is a sentence that already names its nodes.
     const names = waitingFor.filter((wait) => wait.for === reason).map((wait) => wait.name)
     return findAwaited(reason) ?? `${nameList(names)} (${reason})`
   })

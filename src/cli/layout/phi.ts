@@ -1,7 +1,10 @@
 /** Formats phi, the suspicion level of the failure detector. */
 import { PHI_MAX, PHI_PROVED } from '../../gossip/probes/phi.js'
 
-/** For a table. PHI_MAX also stands for every larger value, and PHI_PROVED is no measurement. */
+/**
+ * Formats phi for a table. `PHI_MAX` stands for any larger value too, and `PHI_PROVED` is a
+ * sentinel rather than a measurement.
+ */
 export function phiText(phi: number | null): string {
   if (phi === null || phi === PHI_PROVED) return '-'
   return phi >= PHI_MAX ? `${PHI_MAX}+` : phi.toFixed(1)

@@ -1,6 +1,6 @@
 /**
- * The live picture of a cluster, made for the room there is: title, status table, last events, and
- * at the foot what to do next. When rows are few, events give way first.
+ * The live view of a cluster, fitted to the terminal: title, status table, recent events and a
+ * footer with suggestions. If height is short, events are dropped first.
  */
 import type { WatchedCluster } from './watching.js'
 import { renderEventAdvice } from '../client/typed-here.js'
@@ -21,7 +21,9 @@ export interface Picture {
   readonly foot: readonly string[]
 }
 
-/** Events that must have room beside the whole foot; otherwise the foot is its last line. */
+/**
+ * The full footer is shown only if this many events fit too. Otherwise only its last line is shown.
+ */
 const LEAST_EVENTS = 1
 
 export function pictureLines(
@@ -40,7 +42,6 @@ export function pictureLines(
   return [...head, ...table, ...trouble, ...events, ...foot]
 }
 
-/** With the last line of the foot below it. */
 function tableFor(
   picture: Picture,
   room: { readonly columns: number; readonly rows: number },
@@ -59,7 +60,7 @@ function troubleLines(picture: Picture, colours: Colours): string[] {
     : ['', colours.yellow(`Out of date: ${trouble}`)]
 }
 
-/** The foot, unless it would leave no room for a few events. */
+/** Returns the full footer, or only its last line if there would be no space for events. */
 function footFor(picture: Picture, room: number): readonly string[] {
   const whole = picture.foot.length + 1 + LEAST_EVENTS + 2 <= room
   return whole ? ['', ...picture.foot] : picture.foot.slice(-1)

@@ -1,4 +1,4 @@
-/** The JSON that `murmur plan` prints; programs rely on it. */
+/** The JSON output of `murmur plan`, a stable interface for scripts. */
 import { secondsOf, type Sizes } from '../../ring/page.js'
 import type { Placement } from '../../ring/placement.js'
 import { holdingsOf, type Plan } from '../../ring/plan.js'
@@ -20,7 +20,10 @@ export function rangesOf(placement: Placement): RangeRow[] {
   }))
 }
 
-/** `[ { name, dc, rack, tokens, primary, effective } ]`: shares in 0..1. */
+/**
+ * Returns `[ { name, dc, rack, tokens, primary, effective } ]`. Ownership is a fraction from 0 to
+ * 1.
+ */
 export function holdingsJson(placement: Placement): object[] {
   const holdings = holdingsOf(placement)
   return placement.ring.members.map(({ id, dc, rack }) => ({
@@ -32,7 +35,8 @@ export function holdingsJson(placement: Placement): object[] {
 }
 
 /**
- * Shares are of the ring: a `moved` of 1 is one copy of everything; `movedPart` is of all copies.
+ * Amounts are fractions of the ring: a `moved` of 1 is one replica of all data. `movedPart` is the
+ * fraction of all replicas.
  */
 export function changeJson(plan: Plan, sizes?: Sizes): object {
   const { imbalance, moved, after, warnings } = plan
@@ -85,8 +89,8 @@ function transferJson({ range, source, others, target, dc, share }: Transfer): o
 }
 
 /**
- * A topology file of this placement, nodes in order of name. Datacenters without nodes are left out: a file that names
- * copies there is refused.
+ * Serializes a placement as a topology file, with nodes sorted by name. Datacenters without nodes
+ * are omitted, because a file that assigns replicas to one is invalid.
  */
 export function topologyJson({ ring, replication }: Placement): string {
   const simple = replication.kind === 'simple'

@@ -1,5 +1,6 @@
 /**
- * The text of `murmur plan`: tables, the ring as a strip, and warnings last, where the eye rests.
+ * The text output of `murmur plan`: tables, the ring drawn as a strip, and warnings last, so that
+ * they are noticed.
  */
 import { formatBytes } from '../../base/quantity.js'
 import { ownershipOf } from '../../ring/ownership.js'
@@ -14,7 +15,7 @@ import type { RangeRow } from './plan-shapes.js'
 import { stripLines } from './strip.js'
 import { trimmedLines } from './table.js'
 
-/** Flows and nodes listed; the rest is counted. */
+/** Flows and nodes beyond this number are only counted. */
 const MOST_ROWS = 40
 
 export function replicasText(ranges: readonly RangeRow[]): string {

@@ -1,4 +1,4 @@
-/** `murmur repair status` as text. */
+/** The text output of `murmur repair status`. */
 import type { RepairStatusAnswer } from '../../client/answers.js'
 import { nameList } from './names.js'
 import { trimmedLines } from './table.js'

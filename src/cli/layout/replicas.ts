@@ -1,4 +1,4 @@
-/** Which replica has which version of a row: `murmur kv replicas`, and the dashboard. */
+/** Formats each replica's version of a row, for `murmur kv replicas` and the dashboard. */
 import { beginningOf, shown } from '../../base/shown.js'
 import type { ReplicasAnswer } from '../../client/row-answers.js'
 import { trimmedLines } from './table.js'
@@ -6,7 +6,7 @@ import { dayAndTime } from './time.js'
 
 type Version = ReplicasAnswer['replicas'][number]
 
-/** Longest value that is shown whole. */
+/** Longer values are truncated. */
 const LONGEST = 60
 
 export function replicaLines({ replicas }: ReplicasAnswer): string[] {
@@ -29,7 +29,10 @@ export function sayVersion({ why, stamp, newest }: Version): string {
   return newest ? 'newest' : 'outdated'
 }
 
-/** Epoch milliseconds; null where nothing is known or was written. */
+/**
+ * Returns the write time in epoch milliseconds, or null if it is unknown or the replica has no
+ * version.
+ */
 export function writtenAt({ stamp }: Version): number | null {
   return stamp === null ? null : Number.parseInt(stamp)
 }

@@ -1,7 +1,7 @@
 /**
- * The text of `murmur ring`, `ranges` and `endpoints`. `ring` prints what nodetool ring does, to the letter, and then a line
- * with the cluster and its epoch. `endpoints` begins each line with the address, as scripts for nodetool getendpoints
- * expect.
+ * The text output of `murmur ring`, `ranges` and `endpoints`. `ring` matches nodetool ring exactly,
+ * and adds a line with the cluster and its epoch. `endpoints` starts each line with the address, as
+ * scripts written for nodetool getendpoints expect.
  */
 import { Ring } from '../../ring/ring.js'
 import { parseToken } from '../../ring/token.js'
@@ -13,7 +13,7 @@ import { stripLines } from './strip.js'
 import { trimmedLines } from './table.js'
 import { padded, visibleLength, wrapParagraph } from '../terminal/clip.js'
 
-/** Column widths of nodetool behind the address: Rack, Status, State, Load, Owns, Token. */
+/** nodetool's column widths after the address: Rack, Status, State, Load, Owns, Token. */
 const WIDTHS = [12, 7, 8, 16, 20, 44] as const
 const HEADS = ['Rack', 'Status', 'State', 'Load', 'Owns', 'Token'] as const
 const STATUS = { up: 'Up', suspect: '?', down: 'Down' } as const
@@ -25,7 +25,7 @@ const STATES = {
   left: 'Left',
 } as const
 
-/** What nodetool says below a ring of nodes with several tokens, to the letter. */
+/** The exact warning that nodetool prints below a ring whose nodes have several tokens. */
 const MANY_TOKENS = [
   '  Warning: "nodetool ring" is used to output all the tokens of a node.',
   '  To view status related info of a node use "nodetool status" instead.',
@@ -124,7 +124,6 @@ function troubles({ waitingFor, clashes, nodes }: RingAnswer): string[] {
   ]
 }
 
-/** The ring as a picture of characters. */
 export function drawnRing({ nodes }: RingAnswer, columns: number): string[] {
   const claims = nodes.map(({ hostId, dc, rack, tokens }) => {
     const own = tokens.flatMap((text) => parseToken(text) ?? [])
@@ -145,7 +144,7 @@ export function endpointsLines({ endpoints }: EndpointsAnswer): string[] {
   return trimmedLines(rows)
 }
 
-/** One line for each range, with its primary replica first, and then the keyspace of the ranges. */
+/** One line per range, primary replica first, followed by a summary of the keyspace. */
 export function rangesLines(answer: RangesAnswer, names = false): string[] {
   const { keyspace, replication, epoch, nodes, ranges, waitingFor } = answer
   const called = new Map(nodes.map(({ hostId, name, address }) => [hostId, names ? name : address]))

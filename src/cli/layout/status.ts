@@ -1,6 +1,6 @@
 /**
- * `status` exactly as nodetool 4 prints it, so that eyes and scripts that know the one know the
- * other, followed by a one-line summary of the cluster.
+ * Formats `status` exactly as nodetool 4 does, for operators and scripts that know that format,
+ * followed by a one-line summary of the cluster.
  */
 import { command, msg, renderMessage } from '../../base/message.js'
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
@@ -16,19 +16,19 @@ export interface StatusLook {
   readonly names?: boolean
   /** Only the first eight digits of host ids, for narrow terminals. */
   readonly short?: boolean
-  /** Headings of columns that are left away. */
+  /** Headings of the columns to omit. */
   readonly without?: readonly string[]
   /** Whether there is a column for the datacenter. */
   readonly datacenters?: boolean
-  /** The shares are those of one keyspace, replicas included. */
+  /** Whether ownership refers to one keyspace and includes replicas. */
   readonly effective?: boolean
-  /** Which nodes are listed; when absent all but those that left. */
+  /** Selects the nodes to list. The default is all nodes that have not left. */
   readonly only?: ((node: NodeStatus) => boolean) | undefined
-  /** A last column with their tags. */
+  /** Whether to add a column with each node's tags. */
   readonly tags?: boolean
   /** A column with the version of each agent. */
   readonly versions?: boolean
-  /** The value of --api, which advised commands repeat. */
+  /** The value of --api, to include in suggested commands. */
   readonly api?: string | undefined
   readonly colours?: Colours
 }
@@ -40,7 +40,7 @@ const LETTERS: Record<Exclude<NodeState, 'left'>, string> = {
   moving: 'M',
 }
 
-/** nodetool knows up, down and `?`; a suspect is what `?` is for. */
+/** nodetool shows U, D or `?`. A suspected node is shown as `?`. */
 const LIVENESS = { up: 'U', suspect: '?', down: 'D' } as const
 
 const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
@@ -51,10 +51,7 @@ export function statusLines(status: ClusterStatus, look: StatusLook = {}): strin
   return [...none, ...table, '', summaryLine(status, look)]
 }
 
-/**
- * The tables of the datacenters in order, an empty line between; columns are as wide in all of
- * them.
- */
+/** One table per datacenter, separated by blank lines, all with the same column widths. */
 function tableByDatacenter(status: ClusterStatus, look: StatusLook): string[] {
   const nodes = listedNodes(status, look)
   const datacenters = [...new Set(nodes.map((node) => node.dc))].sort(natural)
@@ -70,7 +67,7 @@ function tableByDatacenter(status: ClusterStatus, look: StatusLook): string[] {
   })
 }
 
-/** The nodes that are listed, in order. */
+/** Returns the nodes to list, sorted by address or name. */
 export function listedNodes({ nodes }: ClusterStatus, look: StatusLook): NodeStatus[] {
   const key = (node: NodeStatus): string => (look.names === true ? node.name : node.address)
   return nodes
@@ -78,7 +75,7 @@ export function listedNodes({ nodes }: ClusterStatus, look: StatusLook): NodeSta
     .sort((a, b) => natural(key(a), key(b)) || natural(a.hostId, b.hostId))
 }
 
-/** The headings, then a line a node. */
+/** Returns the heading line and one line per node. */
 export function nodeTable(nodes: readonly NodeStatus[], look: StatusLook): string[] {
   const hasServices = nodes.some(({ services }) => services !== undefined)
   const heads = [...headerCells(look), ...(hasServices ? ['Services'] : [])]
@@ -123,7 +120,7 @@ function formatVersion({ build }: NodeStatus): string {
   return build.commit === null ? build.version : `${build.version}+${build.commit.slice(0, 8)}`
 }
 
-/** `web db (failing)` */
+/** For example `web db (failing)`. */
 function servicesText({ services = [] }: NodeStatus): string {
   return services.map(({ name, state }) => (state === 'up' ? name : `${name} (${state})`)).join(' ')
 }
@@ -152,7 +149,7 @@ export function loadText(bytes: number | null): string {
   return `${Number(value.toFixed(2))} ${units[unit] ?? ''}`
 }
 
-/** A line that begins with the letters of a node. */
+/** Colours the two status letters at the start of a table row. */
 export function painted(row: string, colours: Colours): string {
   const letters = row.slice(0, 2)
   const paint =

@@ -17,10 +17,10 @@ const VERDICTS: Readonly<Record<string, string>> = {
   replaced: 'was replaced',
 }
 
-/** Verdicts that are a point in time, not a state. */
+/** States that are reported as a point in time ("left at") rather than a period ("since"). */
 const DEPARTURES: ReadonlySet<string> = new Set(['left', 'removed', 'replaced'])
 
-/** The most reporters that are named in the summary. The evidence lists all of them. */
+/** Maximum number of reporters named in the summary. The evidence lists all of them. */
 const MAX_REPORTERS = 3
 
 /** A narrower terminal has no space for the age of each entry. */
@@ -75,7 +75,7 @@ export function accusers(evidence: readonly EvidenceLine[]): EvidenceLine[] {
 }
 
 function formatReporters({ verdict, since, evidence }: Explanation): string {
-  // Without `since` the agent has never seen the node, which the evidence says.
+  // Without `since` the agent has never seen the node, as the evidence already states.
   if ((verdict !== 'down' && verdict !== 'suspect') || since === null) return ''
   const reporters = accusers(evidence).map(
     ({ by, time, phi }) =>

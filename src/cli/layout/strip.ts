@@ -1,13 +1,13 @@
 /**
- * The ring drawn for a terminal: the line of tokens from the least to the greatest, whose end joins
- * its beginning, a row a node. Taller blocks: more of that stretch is its own.
+ * Draws the ring for a terminal as a horizontal strip from the lowest token to the highest, with
+ * one row per node. The taller a block, the more of that part of the ring the node owns.
  */
 import type { Ring } from '../../ring/ring.js'
 import { stripOf } from '../../ring/strip.js'
 import { natural } from '../../base/natural.js'
 import { padded, visibleLength } from '../terminal/clip.js'
 
-/** Nodes drawn; the rest is counted. */
+/** Nodes beyond this number are only counted. */
 const MOST_ROWS = 40
 /** Widest drawing of the ring, in characters: a wider one is no easier to read. */
 const MOST_COLUMNS = 96

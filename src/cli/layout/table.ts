@@ -9,14 +9,14 @@ export function tableLines(rows: readonly (readonly string[])[]): string[] {
   return rows.map((row) => widths.map((width, i) => padded(row[i] ?? '', width)).join('  '))
 }
 
-/** The same without what is blank at the end of a line. */
+/** Like `tableLines`, but without trailing spaces. */
 export function trimmedLines(rows: readonly (readonly string[])[]): string[] {
   return tableLines(rows).map((line) => line.trimEnd())
 }
 
 function columnWidths(rows: readonly (readonly string[])[]): number[] {
   const widths: number[] = []
-  // Not by Math.max of all rows: a large ring has more of them than a function takes arguments.
+  // Avoids spreading into Math.max: a large ring has more rows than a function can take arguments.
   for (const row of rows)
     for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, visibleLength(cell))
   return widths

@@ -1,4 +1,4 @@
-/** Times as people read them: the clock of this machine, and how long ago it was. */
+/** Formats times and durations for display. */
 
 /** `08:33:12.123`, local time. */
 export function clockTime(epochMillis: number): string {
@@ -27,7 +27,10 @@ export function duration(millis: number): string {
   return twoUnits(whole, 86400, 'd', 3600, 'h')
 }
 
-/** `3.10 s ago`; `now` within a hundredth of a second, and for a clock that runs behind. */
+/**
+ * For example `3.10 s ago`. Returns `now` for times less than 10 ms old or, with clock skew, in the
+ * future.
+ */
 export function ago(epochMillis: number, now: number): string {
   return now - epochMillis < 10 ? 'now' : `${duration(now - epochMillis)} ago`
 }

@@ -1,4 +1,4 @@
-/** The nodes of `murmur top`: a line each, in the order that was asked for, and as many as fit. */
+/** The node table of `murmur top`: one line per node in the selected order, as many as fit. */
 import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Colours } from '../command-context.js'
 import { natural } from '../../base/natural.js'
@@ -10,13 +10,13 @@ import { trimmedLines } from './table.js'
 type Order = (a: NodeStatus, b: NodeStatus) => number
 
 const byName: Order = (a, b) => natural(a.name, b.name) || natural(a.hostId, b.hostId)
-/** The greater first; what is not known comes last. */
+/** Sorts by descending value, with unknown values last. */
 const falling =
   (of: (node: NodeStatus) => number | null): Order =>
   (a, b) =>
     (of(b) ?? -1) - (of(a) ?? -1)
 
-/** By the key that asks for it. */
+/** The sort orders, by the key that selects each. */
 export const ORDERS = {
   s: { name: 'state', compare: (a, b) => rank(a) - rank(b) },
   n: { name: 'name', compare: byName },
@@ -30,18 +30,21 @@ export type OrderKey = keyof typeof ORDERS
 export interface NodesLook {
   readonly order: OrderKey
   readonly isReversed: boolean
-  /** Nodes that are scrolled past. */
+  /** The number of nodes scrolled past. */
   readonly skipped: number
-  /** By host id: what there is to say of it. */
+  /** An extra note for each node, by host ID. */
   readonly notes: ReadonlyMap<string, string>
 }
 
-/** The nodes that did not leave. */
+/** Returns the nodes that have not left the ring. */
 export function present({ nodes }: ClusterStatus): NodeStatus[] {
   return nodes.filter(({ state }) => state !== 'left')
 }
 
-/** At most so many lines, the heading and a last one for those that have no room among them. */
+/**
+ * Returns at most `rows` lines, including the heading and, if not all nodes fit, a line with the
+ * scroll position.
+ */
 export function nodeLines(
   status: ClusterStatus,
   look: NodesLook,
@@ -53,7 +56,7 @@ export function nodeLines(
   if (look.isReversed) sorted.reverse()
   const fits = sorted.length < rows
   const room = fits ? sorted.length : Math.max(rows - 2, 1)
-  // Nodes may have left since they were scrolled past.
+  // Nodes may have left since the user scrolled, so clamp the offset.
   const from = fits ? 0 : Math.min(look.skipped, sorted.length - 1)
   const shown = sorted.slice(from, from + room)
   const places = placesOf(sorted)
@@ -78,7 +81,9 @@ export function nodeLines(
   ]
 }
 
-/** Datacenter and rack, as far as they differ. */
+/**
+ * Returns each node's datacenter and rack by host ID, omitting whichever is the same for all nodes.
+ */
 function placesOf(nodes: readonly NodeStatus[]): ReadonlyMap<string, string> {
   const several = (of: (node: NodeStatus) => string): boolean => new Set(nodes.map(of)).size > 1
   const [dcs, racks] = [several(({ dc }) => dc), several(({ rack }) => rack)]

@@ -1,6 +1,6 @@
 /**
- * `murmur top`: one sentence on the state with the next step, then the nodes, what moves and what is
- * locked, made for the room there is. The nodes give way last.
+ * Renders `murmur top`: a headline with the next step, then the nodes, ring changes and locks,
+ * fitted to the terminal. The node table is the last to be cut.
  */
 import { command, joinMessages, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
@@ -15,31 +15,34 @@ import { trimmedLines } from './table.js'
 import { clockTime } from './time.js'
 import type { WatchedCluster } from './watching.js'
 
-/** What is asked for beside the status. */
+/** The data that is fetched in addition to the status. */
 export interface TopAnswers {
   readonly doctor: DoctorAnswer
   readonly moves: Pick<MovesAnswer, 'moves' | 'intents'>
-  /** The first thousand, by name. */
+  /** The first 1,000 locks in name order. */
   readonly locks: readonly HeldLockAnswer[]
-  /** Since when nodes are not up, in epoch milliseconds, by host id; of a few of them. */
+  /** For a few of the nodes that are not up: since when, in epoch milliseconds. */
   readonly since: readonly (readonly [hostId: string, since: number | null])[]
 }
 
 export interface TopLook extends Pick<NodesLook, 'order' | 'isReversed' | 'skipped'> {
   readonly seen: WatchedCluster
   readonly answers: TopAnswers | undefined
-  /** The value of --api, which advised commands repeat. */
+  /** The value of --api, to include in suggested commands. */
   readonly api?: string | undefined
   /** Epoch milliseconds. */
   readonly now: number
 }
 
-/** Most lines of what moves, and of locks. */
+/** Maximum lines in each of the sections on ring changes and locks. */
 const SECTION = 5
-/** Most locks in one answer of an agent. */
+/** Maximum number of locks in one response. */
 const PAGE = 1000
 
-/** @param rows Infinity where nothing can be repainted: all is shown then, and no keys */
+/**
+ * @param rows Infinity if the output cannot be redrawn. Everything is then shown, without the key
+ *   help.
+ */
 export function topLines(look: TopLook, columns: number, rows: number, colours: Colours): string[] {
   const { seen, answers } = look
   if (seen.status === undefined || answers === undefined) return [seen.trouble ?? 'Connecting ...']
@@ -57,7 +60,7 @@ export function topLines(look: TopLook, columns: number, rows: number, colours: 
     ...lockLines(answers, look.now, most, colours),
   ]
   const room = Math.max(rows - head.length - foot.length, 3)
-  // The heading, one node, and how many there are.
+  // Three rows hold the heading, one node and the node count.
   const least = Math.max(3, Math.ceil(room / 2))
   const forNodes = Math.min(present(seen.status).length + 1, least)
   const rest = sections.slice(0, room - forNodes)
@@ -68,7 +71,10 @@ export function topLines(look: TopLook, columns: number, rows: number, colours: 
   return [...head, ...middle, ...blank, ...foot].map((line) => clip(line, columns))
 }
 
-/** What stands in place of the state while nobody answers: the last state may have been that all is well. */
+/**
+ * Replaces the headline while no agent responds, since a stale headline might claim that all is
+ * well.
+ */
 function outdated({ trouble, from }: WatchedCluster, colours: Colours): string[] | undefined {
   if (trouble === undefined) return undefined
   return [
@@ -109,7 +115,7 @@ function summary({ seen }: TopLook, colours: Colours): string {
   return colours.dim(`${status.cluster}, ${ring}, ${seenBy} ${from}: ${counts.join(', ')}`)
 }
 
-/** The movements and intents, each with what it waits for on a line below. */
+/** Lists range movements and pending change requests, each followed by what it is waiting for. */
 function moveLines(moves: TopAnswers['moves'], most: number, colours: Colours): string[] {
   const rows = moves.moves.map(({ id, what, copies }) => {
     if (copies.length === 0) return [id, what]
@@ -122,7 +128,7 @@ function moveLines(moves: TopAnswers['moves'], most: number, colours: Colours): 
   const waits = moves.moves.map(({ copies, waitsFor }) => {
     const stuck = copies.flatMap((copy) => copy.waitsFor)
     if (stuck.length > 0) return `waiting for ${stuck.join('; ')}`
-    // A copy that goes on is what a movement usually waits for.
+    // Waiting for a stream that is making progress is normal, so it is not shown.
     return copies.length > 0 ? null : waitsFor
   })
   const intents = moves.intents.map(({ id, what }) => [id, what])
@@ -149,7 +155,10 @@ function lockLines({ locks }: TopAnswers, now: number, most: number, colours: Co
   return section(`Locks: ${count}`, trimmedLines(rows), most, colours)
 }
 
-/** By host id: for how long it has been away, what it copies, what is waited for there. */
+/**
+ * Returns a note per host ID: how long the node has not been up, its streaming progress, or what is
+ * pending on it.
+ */
 function notesOf({ seen, answers, now }: TopLook): ReadonlyMap<string, string> {
   const notes = new Map<string, string[]>()
   const add = (hostId: string, note: string): void => {
@@ -165,7 +174,7 @@ function notesOf({ seen, answers, now }: TopLook): ReadonlyMap<string, string> {
   return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))
 }
 
-/** What the keys do, the present order marked. */
+/** Lists the key bindings, with the current sort order highlighted. */
 function keysLine({ order, isReversed, now }: TopLook, colours: Colours): string {
   const orders = Object.entries(ORDERS).map(([key, { name }]) => {
     const text = `${key} ${name}`

@@ -1,7 +1,7 @@
 /**
- * Keeping a picture of the cluster true: it is asked for anew whenever an event arrives, and slowly
- * anyway, and the last events are kept beside it. Which agent is asked may change meanwhile, when
- * the one before is gone.
+ * Keeps a view of the cluster up to date. The status is fetched after each event and at a slow
+ * interval, and the latest events are retained. If the agent goes away, the watcher may switch to
+ * another.
  */
 import { errorText } from '../../base/thrown.js'
 import { allShown } from '../../base/shown.js'
@@ -11,38 +11,36 @@ import { follow } from '../client/follow.js'
 import { pause } from '../../client/when-aborted.js'
 import { readEvent, type ToldEvent } from './event-words.js'
 
-/** The status is asked for so often even without events. */
 const SLOW_POLL_MS = 2000
-/** Before an agent is chosen again, once a stream of events has ended. */
+/** The delay before choosing an agent again after an event stream has ended. */
 const RETRY_MS = 500
 /**
- * Wait after an event before the status is asked for: events come in bursts, and one answer covers
- * them all.
+ * The delay between an event and fetching the status. Events come in bursts, and one response
+ * covers a whole burst.
  */
 const BURST_MS = 60
-/** Events kept for the picture; the oldest is dropped. */
 const EVENTS_KEPT = 50
-/** Earlier events that are shown at the start. */
+/** The number of past events shown at startup. */
 const RECENT = 30
 
 export interface WatchedCluster {
   readonly status: ClusterStatus | undefined
-  /** Whom the status came from. */
+  /** The address of the agent that reported the status. */
   readonly from: string
-  /** Oldest first, at most EVENTS_KEPT. */
+  /** Oldest first, at most `EVENTS_KEPT`. */
   readonly events: readonly ToldEvent[]
-  /** Why nobody answers just now. */
+  /** Why the view is out of date. Undefined while an agent responds. */
   readonly trouble: string | undefined
 }
 
 export interface WatchOptions {
-  /** The agent to ask at this moment; undefined when there is none. */
+  /** Returns the URL of the agent to query now, or undefined if none is running. */
   readonly choose: () => string | undefined
   readonly stop: AbortSignal
-  /** Show also what was announced just before. */
+  /** Whether to also show the events from just before the watch began. */
   readonly recent?: true
   readonly changed: (seen: WatchedCluster) => void
-  /** Asks the same agent for more, each time the status has come. */
+  /** Fetches further data from the same agent after each status response. */
   readonly beside?: (url: string, status: ClusterStatus) => Promise<void>
   readonly heard?: (event: ToldEvent) => void
 }
@@ -60,7 +58,7 @@ function describeFailure(url: string, thrown: unknown): string {
 class Watcher {
   private readonly watching: WatchOptions
   private seen: WatchedCluster = { status: undefined, from: '', events: [], trouble: undefined }
-  /** Ends the present wait of the poll. */
+  /** Aborted to cut the current polling delay short. */
   private bell = new AbortController()
 
   constructor(watching: WatchOptions) {
@@ -90,14 +88,15 @@ class Watcher {
         this.bell.abort()
       }
     } catch (thrown) {
-      // An agent that only refuses the stream still answers the poll.
+      // An agent that merely rejects the stream can still be polled.
       if (!stop.aborted && isUnanswered(thrown))
         this.change({ trouble: describeFailure(url, thrown) })
     }
   }
 
   /**
-   * Where to begin, so that the first agent's latest events are shown too; its ids are RUN-NUMBER.
+   * Returns the event ID to resume from, so that the first agent's recent events are shown. IDs
+   * have the form RUN-NUMBER.
    */
   private async beginning(url: string): Promise<string | undefined> {
     if (this.watching.recent !== true || this.seen.events.length > 0) return undefined
@@ -134,7 +133,8 @@ class Watcher {
       const status = allShown(await ask(url, 'GET /v1/status', {}, { signal: this.watching.stop }))
       this.change({ status, from: shortUrl(url) })
       await this.watching.beside?.(url, status)
-      // Only now: an agent that gives no more than its status leaves the rest of the picture out of date.
+      // Clear the error only now: if the agent returns the status but no details, the rest of the
+      // view is stale.
       if (this.seen.trouble !== undefined) this.change({ trouble: undefined })
     } catch (thrown) {
       this.change({ trouble: describeFailure(url, thrown) })

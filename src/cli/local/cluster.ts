@@ -1,7 +1,4 @@
-/**
- * A local cluster as a whole: which agents it has and which of them run, and how they are started and
- * stopped. Nothing here prints.
- */
+/** Lists, starts and stops the agents of a local cluster. Nothing in this file prints. */
 import { existsSync } from 'node:fs'
 import { command, msg } from '../../base/message.js'
 import { hasLeft } from '../../agent/disk/witness.js'
@@ -17,7 +14,10 @@ import type { LocalAgent, LocalState } from './state.js'
 
 const DEFAULT_COUNT = 5
 const POLL_MS = 50
-/** From SIGTERM to SIGKILL: far longer than an agent needs to drain, also on a busy machine. */
+/**
+ * The time from SIGTERM to SIGKILL: far longer than an agent needs to drain, even on a busy
+ * machine.
+ */
 const GRACE_MS = 10_000
 
 export interface LocalClusterOptions {
@@ -28,7 +28,7 @@ export interface LocalClusterOptions {
   readonly flags: readonly string[]
 }
 
-/** What `local list` says of each agent; programs rely on it. */
+/** An entry in the JSON output of `local list`, a stable interface for scripts. */
 export interface ListedAgent {
   readonly name: string
   readonly pid: number | null
@@ -38,7 +38,7 @@ export interface ListedAgent {
   readonly dataDir: string
 }
 
-/** All agents of a local cluster; none where there is no such cluster. */
+/** Returns all agents of the local cluster in `dir`, or none if there is no cluster. */
 export function listed(dir: string): ListedAgent[] {
   return (readState(dir)?.agents ?? []).map((agent) => {
     const running = isRunning(agent, dir)
@@ -52,7 +52,10 @@ export function runningAgents(dir: string): LocalAgent[] {
   return (readState(dir)?.agents ?? []).filter((agent) => isRunning(agent, dir))
 }
 
-/** The --api that other commands need to find a local cluster: none in the usual folder, unless MURMUR_API leads elsewhere. */
+/**
+ * Returns the --api value that other commands need to reach this local cluster. None is needed for
+ * the default directory, unless MURMUR_API is set.
+ */
 export function apiOf(dir: string, cwd = process.cwd(), env = process.env): string | undefined {
   const isFound = dirFlag(dir, cwd) === '' && !env['MURMUR_API']
   return isFound ? undefined : runningAgents(dir)[0]?.api
@@ -70,7 +73,10 @@ export function apiFlag(dir: string, cwd = process.cwd()): string {
   return api === undefined ? '' : ` --api ${api}`
 }
 
-/** The state of a local cluster. @throws {CommandFailure} where there is none */
+/**
+ * Reads the state of a local cluster.
+ * @throws {CommandFailure} if there is none
+ */
 export function stateOf(dir: string): LocalState {
   const state = readState(dir)
   if (state !== undefined) return state
@@ -80,7 +86,7 @@ export function stateOf(dir: string): LocalState {
   )
 }
 
-/** @throws {CommandFailure} where there is no agent of this name */
+/** @throws {CommandFailure} if no agent has this name */
 export function agentOf(dir: string, name: string): LocalAgent {
   const { agents } = stateOf(dir)
   const found = agents.find((agent) => agent.name === name)
@@ -95,11 +101,12 @@ export function agentOf(dir: string, name: string): LocalAgent {
 }
 
 /**
- * Starts a cluster: a new one, or the former one of this directory with its data. Agents of the former
- * one that are more than wanted, or have left the ring for good, are kept, and not started.
+ * Starts a new cluster, or restarts the previous one in this directory with its data. Previous
+ * agents beyond the requested count, and those that have permanently left the ring, stay in the
+ * state but are not started.
  *
  * @returns the agents that were started
- * @throws {CommandFailure} where the cluster runs already, or a port is taken
+ * @throws {CommandFailure} if the cluster is already running, or a port is in use
  */
 export async function startCluster(wanted: LocalClusterOptions): Promise<LocalAgent[]> {
   const { dir } = wanted
@@ -115,20 +122,21 @@ export async function startCluster(wanted: LocalClusterOptions): Promise<LocalAg
     )
   }
   await refuseTaken(basePort, count)
-  // Another command may have started it meanwhile, and its agents take their ports later.
+  // Check again: another command may have started the cluster meanwhile, and its agents may not
+  // have bound their ports yet.
   refuseRunning(dir)
   const agents = agentsFor(basePort, count, former)
   const state = { ...newState(basePort, wanted.flags), agents }
   writeState(dir, state)
   const first = agents.slice(0, count)
   const members = first.filter(({ name }) => !hasLeft(placesOf(dir, name).data))
-  // If there are no others they run, and their doctor says what to do.
+  // If all agents have left the ring, start them anyway, so that `murmur doctor` can give advice.
   return (members.length > 0 ? members : first).map((agent) => startOne(state, agent, dir))
 }
 
 /**
- * The agents of a cluster that is to be started. Those of the former one keep the flags that only they have: a node does
- * not start with another --rack than the ring has for it.
+ * Builds the agent list for a start. Previous agents keep their individual flags, because a node
+ * refuses to start with a --rack other than the one in the ring.
  */
 export function agentsFor(
   basePort: number,
@@ -141,14 +149,17 @@ export function agentsFor(
   })
 }
 
-/** Starts an agent, and remembers its process. */
+/** Starts an agent and records its PID in the state file. */
 export function startOne(state: LocalState, agent: LocalAgent, dir: string): LocalAgent {
   const pid = startAgent(state, agent, dir, ownCall())
   remember(dir, agent.name, pid)
   return { ...agent, pid }
 }
 
-/** Starts one more agent, with the next number. @param flags of `murmur agent`, for this agent only */
+/**
+ * Starts an additional agent with the next number.
+ * @param flags `murmur agent` flags for this agent only
+ */
 export async function addAgent(dir: string, flags: readonly string[] = []): Promise<LocalAgent> {
   const { basePort, agents } = stateOf(dir)
   const highest = highestBase(agents.length + 1)
@@ -170,18 +181,21 @@ export async function addAgent(dir: string, flags: readonly string[] = []): Prom
 }
 
 /**
- * Forgets an agent that was added and ended before it had a data directory: no start can take its flags, and the next one of
- * the whole cluster would fail by it.
+ * Removes a newly added agent that exited before creating its data directory. Its flags are
+ * presumably invalid, and would make the next start of the whole cluster fail.
  */
 export function forgetUnborn(dir: string, agent: LocalAgent): void {
   const state = stateOf(dir)
   if (isRunning(agent, dir) || existsSync(placesOf(dir, agent.name).data)) return
-  // The name of an agent is its place in the list.
+  // An agent's name follows from its position in the list, so only the last entry can be removed.
   if (state.agents.at(-1)?.name === agent.name)
     writeState(dir, { ...state, agents: state.agents.slice(0, -1) })
 }
 
-/** An agent that was not started yet. @param index 0 for n1 */
+/**
+ * Creates the entry of an agent that has not been started.
+ * @param index 0 for n1
+ */
 function agentAt(basePort: number, index: number): LocalAgent {
   const ports = portsOf(basePort, index)
   const name = `n${index + 1}`
@@ -217,11 +231,14 @@ async function refuseTaken(basePort: number, count: number): Promise<void> {
 
 interface Stopped {
   readonly drained: readonly string[]
-  /** Those that had to be killed. */
+  /** The names of the agents that needed SIGKILL. */
   readonly killed: readonly string[]
 }
 
-/** Sends SIGTERM to all agents, and SIGKILL to those that still run after the grace, or when told to hurry. */
+/**
+ * Sends SIGTERM to the agents, then SIGKILL to any still running after the grace period or once
+ * `hurry` aborts.
+ */
 export async function stopAgents(
   dir: string,
   agents: readonly LocalAgent[],
@@ -237,7 +254,7 @@ export async function stopAgents(
   return { drained: drained.map((a) => a.name), killed: killed.map((a) => a.name) }
 }
 
-/** @returns those that still run at the end of the wait */
+/** @returns the agents still running when the wait ends */
 async function untilEnded(
   dir: string,
   agents: readonly LocalAgent[],
@@ -253,7 +270,7 @@ async function untilEnded(
   return left
 }
 
-/** Ends an agent with SIGKILL, as a crash would: it cannot tell the others. */
+/** Simulates a crash with SIGKILL, so that the agent cannot notify its peers. */
 export async function killAgent(dir: string, agent: LocalAgent): Promise<void> {
   if (!signalAgent(agent, dir, 'SIGKILL')) {
     throw new CommandFailure(

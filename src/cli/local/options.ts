@@ -9,10 +9,10 @@ export interface UpOptions extends LocalOptions {
   readonly basePort?: number
   readonly detach?: true
   readonly watch?: true
-  /** Whether agents encrypt what they tell each other. */
+  /** Whether to encrypt traffic between agents. */
   readonly secure?: true
-  /** Seconds after which the cluster is ended. */
+  /** Seconds after which the cluster is stopped. */
   readonly for?: number
-  /** How many agents found the ring together. */
+  /** The number of agents that bootstrap the ring together. */
   readonly expect?: number
 }

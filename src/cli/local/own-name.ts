@@ -1,4 +1,4 @@
-/** Commands as the user can type them again, so that advice can be pasted. */
+/** Spells suggested commands the way the user invoked this one, so that they can be pasted. */
 import { basename, relative } from 'node:path'
 import { shellWord } from '../../base/shell-word.js'
 import { LOCAL_DIR } from './directory.js'

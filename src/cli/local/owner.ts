@@ -1,4 +1,6 @@
-/** `murmur local add`: waits until the new agent owns a part of the ring, and prints the records until then. */
+/**
+ * For `murmur local add`: waits until the new agent owns part of the ring, printing each new epoch.
+ */
 import { command, msg } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
@@ -17,14 +19,14 @@ import { statePath, type LocalAgent } from './state.js'
 import { statusFrom } from './wholeness.js'
 
 const POLL_MS = 100
-/** After so many looks what is waited for is told: most waits are over sooner. */
+/** The reason for waiting is printed only after this many polls, since most waits end sooner. */
 const QUIET_LOOKS = 20
 
 /**
- * Waits until an agent owns tokens. Where there is no ring there is nothing to wait for.
+ * Waits until an agent owns tokens. Returns at once if there is no ring.
  *
- * @param since the epoch before the agent was started: only newer records are printed
- * @throws {CommandFailure} when the agent was refused, or ended by itself
+ * @param since the epoch before the agent was started; only later epochs are printed
+ * @throws {CommandFailure} if the join was rejected or the agent exited
  */
 export async function untilOwner(
   dir: string,
@@ -71,15 +73,15 @@ export async function untilOwner(
   )
 }
 
-/** The epoch of a local cluster, 0 where it has no ring or none of its agents runs. */
+/** Returns the ring epoch of a local cluster, or 0 if it has no ring or no running agent. */
 export async function epochIn(dir: string): Promise<number> {
   const [first] = runningAgents(dir)
   return (first && (await statusFrom(first))?.epoch) ?? 0
 }
 
 /**
- * Why the agent may not join, as its event says. All events since its start are read, because it may have
- * been refused before this command asks.
+ * Resolves to the reason if the agent's join is rejected. Reads all events since the agent started,
+ * because the rejection may precede this call.
  */
 async function refusalOf(agent: LocalAgent, stop: AbortSignal): Promise<string | undefined> {
   const { path } = questionFor('GET /v1/events', { types: 'ring.refused' })
@@ -92,7 +94,7 @@ async function refusalOf(agent: LocalAgent, stop: AbortSignal): Promise<string |
   return undefined
 }
 
-/** What the agent owns; undefined until it is a member with tokens. */
+/** Describes what the agent owns. Returns undefined until it is a member with tokens. */
 function ownedLine({ epoch, nodes }: ClusterStatus, name: string): string | undefined {
   const node = nodes.find((each) => each.name === name && each.state === 'normal')
   if (epoch === null || node === undefined || node.tokens === 0) return undefined
@@ -100,7 +102,10 @@ function ownedLine({ epoch, nodes }: ClusterStatus, name: string): string | unde
   return `${name} owns ${share} of the ring with ${node.tokens} tokens, at epoch ${epoch}.`
 }
 
-/** The reason may advise other flags, which no command of a local cluster gives to an agent that is there. */
+/**
+ * The reason may suggest other flags. No `murmur local` command changes the flags of an existing
+ * agent, so the message points to the state file.
+ */
 function notJoined(dir: string, { name }: LocalAgent, why: string): CommandFailure {
   return new CommandFailure(
     msg`${name} was not allowed to join: ${renderReceived(why, styleFor(apiOf(dir)))} To change its

@@ -1,7 +1,7 @@
 /**
- * Which ports the agents of a local cluster use, and whether they are free. n1 has the usual ports, 7946
- * for gossip and 7980 for its API, so that commands find it without --api; n2 has 7947 and 7981. The two
- * are 34 apart, so that after 34 agents a new block of 68 ports begins.
+ * Assigns ports to the agents of a local cluster and checks that they are free. n1 has the default
+ * ports, 7946 for gossip and 7980 for the API, so commands find it without --api; n2 has 7947 and
+ * 7981. The two ports are 34 apart, so a new block of 68 ports begins after every 34 agents.
  */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
@@ -25,7 +25,7 @@ export function portsOf(basePort: number, index: number): Ports {
 
 export const loopback = (port: number): string => `${HOST}:${port}`
 
-/** The highest base port above which so many agents still have ports. */
+/** Returns the highest base port that leaves enough ports for `count` agents. */
 export function highestBase(count: number): number {
   return HIGHEST - portsOf(0, Math.max(0, count - 1)).api
 }
@@ -36,7 +36,10 @@ export interface TakenPort {
   readonly use: 'gossip' | 'API'
 }
 
-/** The ports of some agents that something else holds. @param indexes 0 for n1 */
+/**
+ * Returns the ports of the given agents that are already in use.
+ * @param indexes 0 for n1
+ */
 export async function takenPorts(
   basePort: number,
   indexes: readonly number[],
@@ -55,7 +58,10 @@ export async function takenPorts(
 /** How many base ports are tried, each 100 above the last: 5000 ports in all. */
 const SEARCH_STEPS = 50
 
-/** A base port above the wanted one with free ports for so many agents; undefined when none was found. */
+/**
+ * Searches above `wanted` for a base port with free ports for `count` agents. Returns undefined if
+ * there is none.
+ */
 export async function freeBase(
   wanted: number,
   count: number,
@@ -70,7 +76,7 @@ export async function freeBase(
   return undefined
 }
 
-/** Whether UDP and TCP could both be bound on loopback just now. */
+/** Whether the port can currently be bound on loopback for both UDP and TCP. */
 export async function isFree(port: number): Promise<boolean> {
   return (await tcpFree(port)) && (await udpFree(port))
 }

@@ -1,7 +1,6 @@
 /**
- * The agents of a local cluster as processes: how they are started, recognized and signalled. The system
- * gives the id of an ended process to new ones, so a process counts as an agent only while its command
- * line names the data directory of that agent.
+ * Starts, identifies and signals the agent processes of a local cluster. PIDs are reused, so a
+ * process counts as an agent only while its command line names that agent's data directory.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs'
@@ -13,11 +12,10 @@ import { errorCodes, errorText } from '../../base/thrown.js'
 import { CommandFailure } from '../failure.js'
 import type { LocalAgent, LocalState } from './state.js'
 
-/** The name of every local cluster. */
 export const CLUSTER = 'local'
-/** Seeds of an agent: one may be stopped. */
+/** Two seeds, in case one is stopped. */
 const SEEDS = 2
-/** Bytes of a log after which a new one begins. */
+/** A log is rotated once it exceeds this size. */
 const LOG_LIMIT = 4 * 1024 * 1024
 
 export interface AgentFiles {
@@ -28,13 +26,13 @@ export interface AgentFiles {
   readonly err: string
 }
 
-/** The absolute paths of what an agent keeps. */
+/** Returns the absolute paths of an agent's data directory and logs. */
 export function placesOf(dir: string, name: string): AgentFiles {
   const own = resolve(dir, name)
   return { data: join(own, 'data'), out: join(own, 'log', 'out'), err: join(own, 'log', 'err') }
 }
 
-/** How to run this program once more. */
+/** The executable and arguments that start another instance of this CLI. */
 export interface ProgramCall {
   readonly program: string
   readonly args: readonly string[]
@@ -45,7 +43,10 @@ export const ownCall = (): ProgramCall => ({
   args: [...process.execArgv, ...process.argv.slice(1, 2)],
 })
 
-/** The arguments of `murmur` for one agent. Its seeds are two others, running ones before the rest. */
+/**
+ * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably running
+ * ones.
+ */
 export function agentArguments(
   state: LocalState,
   agent: LocalAgent,
@@ -71,9 +72,9 @@ export function agentArguments(
 }
 
 /**
- * Starts an agent that outlives this process, with its output in files.
+ * Starts an agent that outlives this process, with its output redirected to files.
  *
- * @returns its process id; null where the system has started no process
+ * @returns the PID, or null if the process could not be spawned
  */
 export function startAgent(
   state: LocalState,
@@ -96,7 +97,7 @@ export function startAgent(
   return child.pid ?? null
 }
 
-/** The environment without the variables that can be meant for one agent only. */
+/** Returns the environment without the variables that apply to a single agent only. */
 export function sharedEnvironment(given = process.env): NodeJS.ProcessEnv {
   const own = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
     setting.single === true ? [variableOf(key, setting)] : [],
@@ -104,12 +105,15 @@ export function sharedEnvironment(given = process.env): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(given).filter(([name]) => !own.includes(name)))
 }
 
-/** @throws {CommandFailure} where they cannot be written: the agent may have been started by another user before */
+/**
+ * @throws {CommandFailure} if the logs are not writable, for example because another user started
+ *   the agent before
+ */
 function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number] {
   try {
     mkdirSync(join(out, '..'), { recursive: true })
     const logs = [openLog(out), openLog(err)] as const
-    // An empty line parts this start from the one before, see `lastWords`.
+    // A blank line separates this run from the previous one; see `lastWords`.
     if (statSync(err).size > 0) writeSync(logs[1], '\n')
     return logs
   } catch (thrown) {
@@ -124,10 +128,10 @@ function openLog(path: string): number {
   return openSync(path, 'a')
 }
 
-/** The command line of a process; empty when the process has ended. */
+/** Returns the command line of a process, or an empty array if the process has exited. */
 export type CommandLineOf = (pid: number) => readonly string[]
 
-/** Whether the process that was remembered for an agent still is that agent. */
+/** Whether the PID recorded for an agent still belongs to that agent. */
 export function isRunning(
   agent: LocalAgent,
   dir: string,
@@ -136,12 +140,12 @@ export function isRunning(
   if (agent.pid === null) return false
   const line = ` ${commandLineOf(agent.pid).join(' ')} `
   const [, its] = new RegExp(` agent .*?--data-dir (.*?).${agent.name}.data `, 's').exec(line) ?? []
-  // One folder may have several names, as /tmp has on macOS.
+  // A directory may have several paths, as /tmp does on macOS.
   const real = (path: string): string => (existsSync(path) ? realpathSync(path) : resolve(path))
   return its !== undefined && real(its) === real(dir)
 }
 
-/** Reads /proc, or asks `ps` on systems without it. */
+/** Reads the command line from /proc, or from `ps` on systems without it. */
 export function commandLine(pid: number): readonly string[] {
   try {
     if (existsSync('/proc/self/cmdline')) return wordsInProc(pid).split('\0').slice(0, -1)
@@ -157,8 +161,9 @@ export function commandLine(pid: number): readonly string[] {
 }
 
 /**
- * Linux shows no words while it loads a program, which goes on after `spawn` has returned: for at most two seconds they are
- * waited for. A process that has ended has no words either, but then no program.
+ * Linux reports an empty command line while it loads a program, which continues after `spawn`
+ * returns, so this retries for up to two seconds. An exited process also has an empty command line,
+ * but has no `exe` link.
  */
 function wordsInProc(pid: number): string {
   for (let tries = 0; ; tries++) {
@@ -168,7 +173,11 @@ function wordsInProc(pid: number): string {
   }
 }
 
-/** Signals an agent if it still runs. @returns whether it did @throws {CommandFailure} where another user started it */
+/**
+ * Signals an agent if it is still running.
+ * @returns whether the signal was sent
+ * @throws {CommandFailure} if another user started the agent
+ */
 export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signals): boolean {
   if (agent.pid === null || !isRunning(agent, dir)) return false
   try {

@@ -1,6 +1,6 @@
 /**
- * What commands remember of a local cluster, in DIR/cluster.json: its agents, and the process that was
- * started last for each. `process.ts` finds out whether that process still runs.
+ * The state file of a local cluster, DIR/cluster.json: its agents and the last PID of each.
+ * `process.ts` checks whether that process is still running.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,11 +16,11 @@ export const statePath = (dir: string): string => join(dir, 'cluster.json')
 const port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))
 const local = v.object({
   name: v.pipe(v.string(), v.regex(/^n[1-9]\d*$/)),
-  /** The process that was started last for the agent; null before the first, and after it was stopped. */
+  /** The PID of the agent's latest process. Null before the first start and after a stop. */
   pid: v.nullable(v.pipe(v.number(), v.integer(), v.minValue(2))),
   bind: v.string(),
   api: v.string(),
-  /** Flags of this agent only, after those of all. */
+  /** Flags for this agent only, appended after the shared flags. */
   flags: v.optional(v.array(v.string())),
 })
 const stateSchema = v.object({
@@ -34,7 +34,10 @@ const stateSchema = v.object({
 export type LocalAgent = v.InferOutput<typeof local>
 export type LocalState = v.InferOutput<typeof stateSchema>
 
-/** The state; undefined where there is no local cluster. @throws {CommandFailure} when it cannot be read */
+/**
+ * Reads the state. Returns undefined if there is no local cluster.
+ * @throws {CommandFailure} if the file is unreadable or invalid
+ */
 export function readState(dir: string): LocalState | undefined {
   const path = statePath(dir)
   let text: string
@@ -53,7 +56,7 @@ export function readState(dir: string): LocalState | undefined {
   )
 }
 
-/** Replaces the file at once, so that another command reads the old state or the new one, never half of it. */
+/** Replaces the state file atomically, so that concurrent commands never read a partial state. */
 export function writeState(dir: string, state: LocalState): void {
   const path = statePath(dir)
   const draft = `${path}.${process.pid}`
@@ -69,7 +72,7 @@ export function writeState(dir: string, state: LocalState): void {
   }
 }
 
-/** Remembers the process of an agent. The state is read anew, to keep what other commands have changed. */
+/** Records an agent's PID. Rereads the state first, to preserve changes made by other commands. */
 export function remember(dir: string, name: string, pid: number | null): void {
   const state = readState(dir)
   if (state === undefined) return
@@ -77,7 +80,7 @@ export function remember(dir: string, name: string, pid: number | null): void {
   writeState(dir, { ...state, agents })
 }
 
-/** Remembers that the process of an agent has ended, unless another command has started the agent again since. */
+/** Clears an agent's PID, unless another command has restarted the agent since. */
 export function forget(dir: string, { name, pid }: LocalAgent): void {
   const now = readState(dir)?.agents.find((agent) => agent.name === name)
   if (now?.pid === pid) remember(dir, name, null)

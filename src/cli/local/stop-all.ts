@@ -2,7 +2,10 @@ import { alone } from '../alone.js'
 import { nameList } from '../layout/names.js'
 import { runningAgents, stopAgents } from './cluster.js'
 
-/** Stops the agents that run once other commands are done with starting theirs. @returns a sentence about it */
+/**
+ * Stops all running agents, after waiting for concurrent commands to finish starting theirs.
+ * @returns a summary for the user
+ */
 export async function stopAll(dir: string, shownDir: string, hurry: AbortSignal): Promise<string> {
   const { drained, killed } = await alone(dir, () => stopAgents(dir, runningAgents(dir), hurry))
   const all = drained.length + killed.length

@@ -1,6 +1,6 @@
 /**
- * Which agent a command asks: that of --api or MURMUR_API, else a running one of the local cluster in
- * this directory, else the one at the usual address.
+ * Chooses the agent that a command contacts: --api or MURMUR_API if set, else a running agent of
+ * the local cluster in this directory, else the default address.
  */
 import { join } from 'node:path'
 import { command, type MessageText } from '../../base/message.js'
@@ -11,7 +11,8 @@ import { LOCAL_DIR } from './directory.js'
 import type { CommandContext } from '../command-context.js'
 
 /**
- * The URL of the agent to ask. On a terminal, the command says so if it chose an agent of the local cluster by itself.
+ * Returns the URL of the agent to contact. On a terminal, prints a notice if a local agent was
+ * chosen automatically.
  *
  * @param given HOST:PORT, a URL, or the name of an agent of the local cluster
  */
@@ -26,22 +27,25 @@ export function targetOf(given: string | undefined, context: CommandContext): st
   return apiUrl(first.api)
 }
 
-/** The agent that --api names, or else MURMUR_API; '' where neither does. Empty counts as not given. */
+/**
+ * Returns the value of --api or else MURMUR_API, or '' if neither is set. An empty value counts as
+ * unset.
+ */
 export function namedApi(given: string | undefined, env: CommandContext['env']): string {
   return [given, env['MURMUR_API']].find(Boolean) ?? ''
 }
 
-/** The URL of a running agent of the local cluster; undefined where none runs. */
+/** Returns the URL of a running agent of the local cluster, if there is one. */
 export function runningTarget(context: CommandContext): string | undefined {
   const first = firstRunning(context)
   return first === undefined ? undefined : apiUrl(first.api)
 }
 
-/** The command that starts the agent of the local cluster at this URL; undefined where none is to be started there. */
+/** Returns the command that restarts the stopped local agent at this URL, if there is one. */
 export function restartOf(url: string, { cwd }: CommandContext): MessageText | undefined {
   const agents = listed(join(cwd, LOCAL_DIR))
   const here = agents.find(({ api, running }) => !running && apiUrl(api) === url)
-  // Where none runs, `murmur local up` starts them all.
+  // If no agent is running, the default advice applies: `murmur local up` starts them all.
   return here && agents.some(({ running }) => running)
     ? command('local restart', here.name)
     : undefined

@@ -1,6 +1,6 @@
 /**
- * `murmur local up`: starts agents and shows them, as a live picture or as lines of text, until Ctrl-C or
- * until the time is over. Then it prints the last status, and ends the agents.
+ * Implements `murmur local up`: starts agents and shows them, as a live view or as lines of text,
+ * until Ctrl-C or the time limit. It then prints the final status and stops the agents.
  */
 import { relative } from 'node:path'
 import { splitAddress } from '../../base/address.js'
@@ -36,7 +36,10 @@ export class LocalUp {
   /** Aborts at the second Ctrl-C. */
   private readonly hurry = new AbortController()
 
-  /** Ends the agents with this process, which ends at the next line it prints once its terminal is closed or `| head` has enough. */
+  /**
+   * Stops the agents if this process exits early, which happens at the next write once its terminal
+   * or output pipe (`| head`) is closed.
+   */
   private readonly abandon = (): void => {
     for (const agent of runningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
   }
@@ -47,7 +50,7 @@ export class LocalUp {
     this.colours = coloursFor(context)
   }
 
-  /** @param flags of `murmur agent`, for every agent */
+  /** @param flags `murmur agent` flags for every agent */
   async run(options: UpOptions, flags: readonly string[]): Promise<void> {
     const { nodes: count, basePort, expect } = options
     if (options.detach && options.for !== undefined)
@@ -76,7 +79,7 @@ export class LocalUp {
     this.stop.abort()
   }
 
-  /** --detach: waits until the cluster is whole, and says what to try. */
+  /** With --detach: waits for the cluster to converge, then prints suggestions. */
   private async leaveRunning(agents: readonly LocalAgent[], founds: boolean): Promise<void> {
     this.say(startingText(agents))
     const status = await untilSettled(this.dir, agents, this.stop.signal, founds, (line) =>
@@ -89,7 +92,7 @@ export class LocalUp {
     )
   }
 
-  /** Without --detach: shows the cluster until it is to end, and ends it. */
+  /** Without --detach: shows the cluster until it is time to stop, then stops it. */
   private async stay(agents: readonly LocalAgent[], options: UpOptions): Promise<void> {
     const { signal } = this.stop
     if (options.for !== undefined)
@@ -108,7 +111,10 @@ export class LocalUp {
     }
   }
 
-  /** --watch: repaints the picture as the cluster changes. @returns what was seen last */
+  /**
+   * With --watch: redraws the live view as the cluster changes.
+   * @returns the last observed state
+   */
   private async showPicture(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     const screen = new Screen(this.context)
     let last = NOTHING_SEEN
@@ -144,7 +150,10 @@ export class LocalUp {
     }
   }
 
-  /** Prints the status once the cluster is whole, then a line for each event. @returns what was seen last */
+  /**
+   * Prints the status once the cluster has formed, then a line for each event.
+   * @returns the last observed state
+   */
   private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     this.say(startingText(agents))
     const status = await untilFormed(this.dir, agents, this.stop.signal, (line) => this.say(line))
@@ -160,7 +169,10 @@ export class LocalUp {
     return last
   }
 
-  /** @throws {CommandFailure} and stops the picture where an agent ends while the cluster forms */
+  /**
+   * Stops the live view if an agent exits while the cluster is forming.
+   * @throws {CommandFailure} in that case
+   */
   private async failEarly(agents: readonly LocalAgent[]): Promise<void> {
     try {
       await untilFormed(this.dir, agents, this.stop.signal, () => undefined)
@@ -178,7 +190,7 @@ export class LocalUp {
     return { choose, stop: this.stop.signal, changed }
   }
 
-  /** Prints the last status, and ends all agents. */
+  /** Prints the final status and stops all agents. */
   private async end(last: WatchedCluster): Promise<void> {
     const [first] = runningAgents(this.dir)
     const status = (first === undefined ? undefined : await statusFrom(first)) ?? last.status
@@ -227,7 +239,10 @@ export class LocalUp {
   }
 }
 
-/** Names the flags of the start before that are not given now. A ring that is founded needs no --expect any more. */
+/**
+ * Warns about flags of the previous start that are missing now. --expect is exempt, as it is not
+ * needed after bootstrap.
+ */
 export function droppedText(former: readonly string[], given: readonly string[]): string {
   const names = (flags: readonly string[]): string[] =>
     flags.flatMap((word) => /^--[^=]+/.exec(word) ?? [])

@@ -1,4 +1,4 @@
-/** The `murmur local` commands. */
+/** Implements the `murmur local` commands. */
 import { relative, resolve } from 'node:path'
 import { alone } from '../alone.js'
 import { trimmedLines } from '../layout/table.js'
@@ -44,7 +44,7 @@ export class LocalWork {
           killed.push(agent)
         })
     } finally {
-      // Only now is it known who is left to be asked.
+      // Print at the end, because the advice depends on which agents are still running.
       for (const agent of killed) this.say(this.killedText(agent))
     }
   }
@@ -58,7 +58,8 @@ export class LocalWork {
 
   async restart(names: readonly string[]): Promise<void> {
     const agents = this.called(names)
-    // Two processes of one agent would fight for its ports, and only one of them would be remembered.
+    // Hold the lock: two processes of one agent would compete for its ports, and only one PID would
+    // be recorded.
     const started = await alone(this.dir, async () => {
       const present = agents.map(({ name }) => agentOf(this.dir, name))
       await stopAgents(this.dir, present, new AbortController().signal)
@@ -68,7 +69,10 @@ export class LocalWork {
     await this.untilAllSee(started, 'is up again')
   }
 
-  /** Each once, also where it is named twice: two processes of one agent would fight for its ports. */
+  /**
+   * Looks up agents by name. Duplicates are dropped, since two processes of one agent would compete
+   * for its ports.
+   */
   private called(names: readonly string[]): LocalAgent[] {
     return [...new Set(names)].map((name) => agentOf(this.dir, name))
   }
@@ -109,7 +113,7 @@ export class LocalWork {
     this.say(lines.join('\n'))
   }
 
-  /** Waits until all running agents see those that were just started, then says where these listen. */
+  /** Waits until all running agents see the newly started ones, then prints their addresses. */
   private async untilAllSee(started: readonly LocalAgent[], what: string): Promise<void> {
     const running = runningAgents(this.dir)
     const others = started.filter(({ name }) => !running.some((other) => other.name === name))

@@ -1,4 +1,7 @@
-/** The program that `murmur lock` and `murmur on` run: its signals, its end and its exit status. */
+/**
+ * The child process of `murmur lock` and `murmur on`: signal forwarding, termination and exit
+ * status.
+ */
 import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process'
 import { accessSync, constants as fileModes, existsSync } from 'node:fs'
 import type { Socket } from 'node:net'
@@ -10,37 +13,44 @@ import { CommandFailure } from '../failure.js'
 import { endWith, send, sendAll } from './ending.js'
 import { watch, withConnection } from './guard.js'
 
-// The exit statuses of `murmur lock` where it does not end with that of its command. They are those of
-// `env`, `timeout` and sysexits.h, so that hardly any command means something else by them.
+// The exit statuses of `murmur lock` itself, as opposed to those of its command. They follow `env`,
+// `timeout` and sysexits.h, so few commands use them with another meaning.
 
-/** Somebody else has the lock, or too few voters answer: later it may be had (EX_TEMPFAIL). */
+/** The lock is held or the voters have no quorum; a later attempt may succeed (EX_TEMPFAIL). */
 export const NOT_ACQUIRED = 75
-/** No agent answers, it refuses, or the lock was lost before the command had ended by itself. */
+/**
+ * The agent is unreachable or rejected the request, or the lock was lost while the command was
+ * running.
+ */
 export const NOT_DONE = 125
 const NOT_EXECUTABLE = 126
 const NOT_FOUND = 127
 
-/** A shell's status for a command that a signal ended is this and the number of the signal. */
+/** Shells report a command killed by a signal as this value plus the signal number. */
 export const SIGNALLED = 128
 
 export interface Job {
   /** The program and its arguments. */
   readonly command: readonly string[]
-  /** Variables beside those of this process. */
+  /** Environment variables to add to those of this process. */
   readonly env: Readonly<Record<string, string>>
-  /** What it reads on standard input; without it, it shares that of this process. */
+  /** Text for the child's standard input. If absent, the child inherits standard input. */
   readonly input?: string
-  /** A connection that it inherits, so that it stays open while the program runs, even if this process ends. */
+  /**
+   * A connection for the child to inherit, so that it stays open while the child runs even if this
+   * process dies.
+   */
   readonly connection?: Socket
 }
 
 export class Child {
-  /** The exit status, as a shell would report it. Rejects where the program could not be started. */
+  /** The exit status, as a shell would report it. Rejects if the program could not be started. */
   readonly ended: Promise<number>
   private readonly process: ChildProcess
   /**
-   * The number of its process, with a minus where it leads a process group, so that signals also reach what it started.
-   * At a terminal it stays in the foreground group, where it can ask for a password.
+   * The child's PID, negated if it leads a process group so that signals also reach its
+   * descendants. On a terminal the child stays in the foreground group, so that it can prompt for a
+   * password.
    */
   private readonly target: number | undefined
 
@@ -58,21 +68,22 @@ export class Child {
     this.target = pid !== undefined && apart ? -pid : pid
     if (this.target !== undefined) watching?.over(this.target)
     this.ended = exitOf(this.process, command).finally(() => watching?.end())
-    // Node pauses a socket that it gives to a child, and this process still reads from it.
+    // Node pauses a socket that is passed to a child, but this process still needs to read from it.
     connection?.resume()
-    // A program that does not read its input closes it, which is no error here.
+    // A child may close its input without reading it, which is not an error.
     this.process.stdin?.on('error', () => undefined).end(input)
   }
 
-  /** Passes on a signal that this process got. */
+  /** Forwards a signal that this process received. */
   signal(signal: NodeJS.Signals): void {
     const { target = 0 } = this
     if (target < 0) send(target, signal)
-    // In the foreground group it got the signals of the terminal itself. Once it has ended, its number may be another's.
+    // In the foreground group the child receives terminal signals directly. Check that it is alive,
+    // as its PID may have been reused.
     else if (target > 0 && signal === 'SIGTERM' && this.process.kill(0)) sendAll(target, signal)
   }
 
-  /** Ends the program and what it started before others can have the lock. */
+  /** Terminates the child and its descendants before another holder can acquire the lock. */
   async end(): Promise<void> {
     if (this.target !== undefined) await endWith(this.target)
   }
@@ -103,7 +114,10 @@ function unstarted([program = '']: readonly string[], error: unknown): CommandFa
   return new CommandFailure(`Cannot run ${program}: ${errorText(error)}.`, status)
 }
 
-/** Checks that there is such a program, before the first event needs it. @throws {CommandFailure} */
+/**
+ * Checks up front that the program exists and is executable.
+ * @throws {CommandFailure} otherwise
+ */
 export function checkProgram([program = '']: readonly string[], context: CommandContext): void {
   const folders = program.includes('/') ? [''] : (context.env['PATH'] ?? '').split(':')
   const paths = folders.map((folder) => resolve(context.cwd, folder, program))

@@ -1,15 +1,18 @@
-/** How a program under a lock is ended that is about to lose it. */
+/** Terminates the process tree of a command that is about to lose its lock. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ENDING } from '../../cluster/locks/times.js'
 
-/** What the words of the agent take to come here, and the program to be killed. */
+/** Time reserved for the agent's notification to arrive and for SIGKILL to take effect. */
 const ON_THE_WAY_MS = 200
-/** From SIGTERM to SIGKILL. */
+/** The time from SIGTERM to SIGKILL. */
 const GRACE_MS = ENDING - ON_THE_WAY_MS
 const POLL_MS = 20
 
-/** Ends it and what it started, by force if need be. @param target its process, or its process group with a minus */
+/**
+ * Terminates a process and its descendants, with SIGKILL if necessary.
+ * @param target a PID, or a negated process group ID
+ */
 export async function endWith(target: number): Promise<void> {
   const until = performance.now() + GRACE_MS
   const all = new Set([target])
@@ -18,21 +21,28 @@ export async function endWith(target: number): Promise<void> {
   sendAll(target, 'SIGKILL', all)
 }
 
-/** Also to what it started, each once. @param all those found so far: they stay its own when their parent has ended */
+/**
+ * Signals the target and each of its descendants once.
+ * @param all the processes found so far, tracked across calls so that orphans are still signalled
+ */
 export function sendAll(target: number, signal: NodeJS.Signals | 0, all = new Set([target])) {
-  // At a terminal it has no group of its own, and `timeout` and `sudo` leave one.
+  // Signalling the group is not enough: on a terminal the child has no group of its own, and
+  // `timeout` and `sudo` leave their group.
   const found = new Set([...all].map(Math.abs))
   for (const pid of found) for (const child of childrenOf(pid)) found.add(child)
   for (const pid of found) if (Number(statOf(pid)[2] ?? -target) !== -target) all.add(pid)
   return [...all].filter((each) => send(each, signal)).length > 0
 }
 
-/** @returns whether any process was left to get the signal */
+/** @returns whether any process received the signal */
 export function send(target: number, signal: NodeJS.Signals | 0): boolean {
   return tried(() => process.kill(target, signal)) ?? false
 }
 
-/** The state of a process, its parent, its group and more; nothing if it is gone, or the system is not Linux. */
+/**
+ * Returns the fields of /proc/PID/stat after the name: state, parent, process group and so on.
+ * Empty if the process is gone or the system is not Linux.
+ */
 export function statOf(pid: number): readonly string[] {
   return (
     tried(() => readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)?.split(' ')) ?? []
@@ -47,7 +57,7 @@ function childrenOf(pid: number): readonly number[] {
   )
 }
 
-/** A process may end at any moment, or belong to another user. */
+/** Errors are expected, because a process may exit at any moment or belong to another user. */
 function tried<T>(act: () => T): T | undefined {
   try {
     return act()

@@ -1,24 +1,34 @@
 /**
- * What is left of a `murmur lock` that is killed. A shell of some hundred KiB waits for its end, and only then becomes
- * the watcher that takes over (`watcher.ts`): a second Node beside each command would cost 40 MB.
+ * A watchdog that supervises the command if `murmur lock` itself is killed. A shell of a few
+ * hundred KiB waits for `murmur lock` to die, and only then execs the Node watcher (`watcher.ts`).
+ * A second Node process for every command would cost 40 MB.
  */
 import { spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { fileURLToPath } from 'node:url'
 
-/** The file descriptor of the connection that a lock hangs on: above those of shell scripts, which are single digits. */
+/**
+ * The file descriptor on which children inherit the lock's connection. It is above the single
+ * digits that shell scripts use.
+ */
 export const INHERITED = 19
 
-/** In the bundle this code is in a chunk, in a folder below the file of the watcher. */
+/** In the bundle, this code is in a chunk one directory below the watcher's file. */
 const WATCHER = new URL(
   import.meta.url.endsWith('.ts') ? './watcher.ts' : '../lock-watcher.js',
   import.meta.url,
 )
 
-/** Its standard input has one line, the target, and ends when the process does that holds the other end. */
+/**
+ * Reads the target PID from standard input, waits for the EOF that the parent's death causes, then
+ * execs the watcher.
+ */
 const WAIT = 'read target && { read _; exec "$@" "$target"; }'
 
-/** What a program gets as its files, so that the connection stays open as long as it runs. */
+/**
+ * Builds a `stdio` array that passes the connection to a child, keeping it open while the child
+ * runs.
+ */
 export function withConnection<T>(
   files: readonly T[],
   connection: Socket,
@@ -28,26 +38,30 @@ export function withConnection<T>(
   return [...all, connection]
 }
 
-/** Somebody who watches over a program under a lock, should this process be killed. */
+/** Supervises a command under a lock in case this process is killed. */
 export interface ProgramWatch {
-  /** @param target the number of the program's process, or of its process group with a minus */
+  /** @param target the command's PID, or its negated process group ID */
   over(target: number): void
-  /** The program has ended. */
+  /** Stops the watchdog after the command has exited. */
   end(): void
 }
 
-/** Begins before the program does: what is killed right after the start of that leaves nothing unwatched. */
+/**
+ * Call before starting the command, so that the watchdog already exists if this process is killed
+ * right afterwards.
+ */
 export function watch(connection: Socket): ProgramWatch {
   const next = [process.execPath, ...process.execArgv, fileURLToPath(WATCHER)]
   const shell = spawn('sh', ['-c', WAIT, 'murmur', ...next], {
-    // Away from the terminal and the process group, whose signals mean this process and the program.
+    // Detach from the terminal and process group, whose signals are meant for this process and the
+    // command.
     detached: true,
     stdio: withConnection(['pipe', 'ignore', 'ignore'], connection),
   })
-  // An image without a shell does without the watch.
+  // In a container image without a shell, run without a watchdog.
   shell.on('error', () => undefined)
   shell.stdin?.on('error', () => undefined)
-  // Each would wait for the end of the other.
+  // Otherwise this process and the shell would each wait for the other to exit.
   shell.unref()
   if (shell.stdin instanceof Socket) shell.stdin.unref()
   return {

@@ -1,4 +1,4 @@
-/** `murmur locks` and `murmur explain lock`: who holds what, and who waits. */
+/** Implements `murmur locks` and `murmur explain lock`, which show holders and waiters. */
 import * as v from 'valibot'
 import { parsedJson } from '../../base/json.js'
 import { allShown } from '../../base/shown.js'
@@ -39,7 +39,7 @@ export async function locks(options: ListOptions, context: CommandContext): Prom
   context.out.write(`${text}\n`)
 }
 
-/** Prints who holds a lock and who waits, and what each of its voters says. */
+/** Prints a lock's holder and waiters, and its state at each lock voter. */
 export async function explainLock(
   name: string,
   options: ListOptions,
@@ -54,7 +54,10 @@ export async function explainLock(
   context.out.write(`${text}\n`)
 }
 
-/** After so long without a line the agent counts as gone. It sends one every 15 s, of which two may be late. */
+/**
+ * The agent is considered gone after this long without a line. It sends one every 15 s, so two may
+ * be late.
+ */
 const SILENCE_MS = 40_000
 
 /** Prints the locks that are held, then each change, until Ctrl-C. */

@@ -1,8 +1,8 @@
 /**
- * `murmur lock`: runs a program while the agent holds a lock for it. The agent holds the lock as long as
- * the answer to one request stays open, and sends a beat there every 300 ms. The program inherits this
- * connection: if `murmur` alone is killed, the program keeps the lock until it ends, or is ended with the
- * lock (`guard.ts`).
+ * Implements `murmur lock`, which runs a command while the agent holds a lock for it. The agent
+ * holds the lock for as long as a streaming response stays open, and sends a heartbeat on it every
+ * 300 ms. The command inherits that connection. If only `murmur` is killed, the command keeps the
+ * lock until it exits, or is terminated when the lock is lost (`guard.ts`).
  */
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
@@ -23,22 +23,27 @@ import { Child, NOT_ACQUIRED, NOT_DONE, SIGNALLED, type Job } from './child.js'
 
 export interface LockFlags {
   readonly api?: string
-  /** Seconds. */
+  /** The timeout for acquiring the lock, in seconds. */
   readonly wait?: number
   readonly try?: true
-  /** Seconds. */
+  /** The minimum time to hold the lock, in seconds. */
   readonly keep?: number
   readonly note?: string
   readonly conflictExitCode?: number
 }
 
-/** After so long without an answer of the voters a person is told of them: the agent itself takes seconds to be sure. */
+/**
+ * After this long without a reply from the voters, the user is told that a quorum is missing. The
+ * agent itself takes seconds to be sure.
+ */
 const HINT_MS = 1000
-/** Between two attempts while the agent restarts. */
+/** The delay between attempts while the agent restarts. */
 const RETRY_MS = 1000
-/** Codes of an agent that restarts: '' where none answers, the others from one that is about to stop. */
+/**
+ * Error codes that a restarting agent causes: '' for no response, the others while it shuts down.
+ */
 const RESTARTING: ReadonlySet<string> = new Set(['', 'lock.closed', 'lock.lost'])
-/** Codes of refusals after which the same request may succeed later. */
+/** Error codes after which the same request may succeed later. */
 const TEMPORARY: ReadonlySet<string> = new Set(['lock.held', 'lock.majority', 'lock.full'])
 
 /** Runs a program under a lock. @throws {CommandFailure} with the exit status, unless that is 0 */
@@ -51,9 +56,9 @@ export async function lock(
   const status = await runUnderLock(name, command, options, context).catch((thrown: unknown) => {
     if (!(thrown instanceof CommandFailure)) throw thrown
     const given = options.conflictExitCode
-    // A status that was asked for with -E is expected: no message.
+    // With -E the user expects conflicts, so print no message.
     if (thrown.exitCode === NOT_ACQUIRED && given !== undefined) return given
-    // The program may itself end with 1, so failures of `murmur` have another status.
+    // The command itself may exit with 1, so failures of `murmur` use a different status.
     const status = thrown.exitCode === FAILED ? NOT_DONE : thrown.exitCode
     throw new CommandFailure(thrown.unrendered, status)
   })
@@ -68,7 +73,7 @@ async function runUnderLock(
   context: CommandContext,
 ): Promise<number> {
   const stop = new AbortController()
-  /** Aborts at any signal: the lock is then not kept beyond the end of the command. */
+  /** Aborted by any signal, so that --keep does not hold the lock after the command exits. */
   const leave = new AbortController()
   let child: Child | undefined
   const forget = context.onStop((signal) => {
@@ -84,7 +89,7 @@ async function runUnderLock(
       note: options.note ?? noteOf(command),
       wait: options.try === true ? 0 : options.wait === undefined ? undefined : options.wait * 1000,
       waits: (why) => {
-        // Cron mails whatever a job prints, and waiting is no news.
+        // Only on a terminal: cron mails everything that a job prints, and waiting is routine.
         if (context.err.terminal) context.err.write(`murmur: ${why}\n`)
       },
     })
@@ -109,46 +114,52 @@ async function runUnderLock(
   return SIGNALLED + (signals[String(stop.signal.reason)] ?? 0)
 }
 
-/** Who asks, for other users of the lock. The arguments of the program are left out: they may hold secrets. */
+/**
+ * Identifies the requester to other users of the lock. The command's arguments are omitted, as they
+ * may contain secrets.
+ */
 export function noteOf([program = '']: readonly string[]): string {
   return `pid ${process.pid} ${program}`
 }
 
-// ---- Getting the lock ----
+// ---- Acquiring the lock ----
 
 export interface LockRequest {
   readonly url: string
   readonly name: string
-  /** Who asks, as others see it. */
+  /** Identifies the requester in lock listings. */
   readonly note: string
-  /** The longest wait in milliseconds, 0 to try once; undefined to wait for ever. */
+  /** The timeout in milliseconds: 0 to try once, undefined to wait forever. */
   readonly wait?: number | undefined
-  /** Ends the wait. A lock that was granted stays. */
+  /** Aborts the wait. It does not release a lock that has been granted. */
   readonly stop: AbortSignal
-  /** Is told what the lock waits for, and again when that changes. */
+  /** Called with the reason for waiting, and again whenever the reason changes. */
   readonly waits: (why: string) => void
 }
 
 /** A lock that the agent holds for this process. */
 export interface AgentLock {
   readonly held: HeldLock
-  /** The connection that the lock hangs on. A program that inherits it keeps the lock if this process is killed. */
+  /**
+   * The connection that keeps the lock held. A child that inherits it keeps the lock if this
+   * process is killed.
+   */
   readonly connection: Socket | undefined
 }
 
 /**
- * Waits for a lock, also while its agent restarts.
+ * Waits for a lock, retrying if the agent restarts.
  *
- * @throws {CommandFailure} with NOT_ACQUIRED when the time is over
+ * @throws {CommandFailure} with status `NOT_ACQUIRED` on timeout
  */
 export async function acquire(request: LockRequest): Promise<AgentLock> {
   const { url, note, stop: signal } = request
   const name = lockName(request.name)
-  // `fetch` shares connections and shows none, so the program could not inherit one.
+  // `fetch` pools and hides its connections, so the command could not inherit one.
   const own = ownConnection(url)
   const agents = new Agents({ urls: [url], token: () => apiToken(), via: own.via })
   const start = performance.now()
-  // Only an agent that has once taken the request can be one that restarts.
+  // Failures count as a restart only after the agent has accepted the request once.
   const asked = { isTaken: false }
   let told = ''
   const tell = (said: LockObstacle): void => {
@@ -183,9 +194,12 @@ export async function acquire(request: LockRequest): Promise<AgentLock> {
   }
 }
 
-/** Checks a name that goes into the path of a URL. @throws {CommandFailure} where a path cannot hold it */
+/**
+ * Validates a lock name for use in a URL path.
+ * @throws {CommandFailure} if a path cannot represent it
+ */
 export function lockName(name: string): string {
-  // URLs drop the segments `.` and `..`, also where they are percent-encoded.
+  // URLs drop the segments `.` and `..`, even if they are percent-encoded.
   if (['', '.', '..'].includes(name))
     throw wrongUse(
       `"${name}" is not a valid lock name. Use 1 to 255 bytes, such as nightly-report.`,
@@ -193,14 +207,15 @@ export function lockName(name: string): string {
   return name
 }
 
-// ---- Running the command under it ----
+// ---- Running the command under the lock ----
 
 /**
- * Runs a program under a lock that is held.
+ * Runs a command under a lock that is already held.
  *
- * @param started is given the program, to pass on signals
- * @returns its exit status
- * @throws {CommandFailure} with NOT_DONE where the lock was lost, after the program was ended
+ * @param started receives the child process, for forwarding signals
+ * @returns the command's exit status
+ * @throws {CommandFailure} with status `NOT_DONE` if the lock was lost, once the command has been
+ *   terminated
  */
 export async function runGuarded(
   { held, connection }: AgentLock,
@@ -209,7 +224,8 @@ export async function runGuarded(
   started: (child: Child) => void,
 ): Promise<number> {
   const { name, token, signal: lost } = held
-  // The exit status of a program that was ended is not used: it would look like one that it chose.
+  // The exit status of a terminated command is discarded, since it would look like the command's
+  // own result.
   const loss = (): CommandFailure =>
     new CommandFailure(`${shown(errorText(lost.reason))} The command was terminated.`, NOT_DONE)
   if (lost.aborted) throw loss()

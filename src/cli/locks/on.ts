@@ -1,8 +1,8 @@
 /**
- * `murmur on`: runs a program for each event of an agent.
+ * Implements `murmur on`, which runs a command for each matching event of an agent.
  *
- * With `--once` only one host runs it. Each `murmur on` that hears of an event asks for the same lock. The
- * one that gets it runs the program, and then keeps the lock for longer than the others wait.
+ * With `--once` only one host runs it. Every `murmur on` that receives the event requests the same
+ * lock. The winner runs the command, then holds the lock for longer than the others wait.
  */
 import { createHash } from 'node:crypto'
 import { renderMessage } from '../../base/message.js'
@@ -25,20 +25,29 @@ export interface OnOptions {
   readonly once?: true
 }
 
-/** How long the others wait for the lock. If its holder is gone by then, another one runs the program. */
+/**
+ * How long the other hosts wait for the lock. If the holder dies within this time, one of them runs
+ * the command.
+ */
 const WAIT_MS = 30_000
-/** How long the lock is kept: longer than WAIT_MS, because some hosts hear of an event later. */
+/**
+ * How long the winner holds the lock. It exceeds `WAIT_MS`, because some hosts receive an event
+ * late.
+ */
 const KEPT_MS = 60_000
-/** Events under way at a time. For most of them the program has ended, and only the lock is kept. */
+/** For most events in flight the command has already finished, and only the lock is still held. */
 const AT_ONCE = 256
 
-/** An event, and the program to run for it. */
+/** An event and the command to run for it. */
 interface Occasion {
   readonly event: ToldEvent
   readonly job: Job
 }
 
-/** Runs until Ctrl-C. @throws {CommandFailure} when no agent answers at first */
+/**
+ * Runs until Ctrl-C.
+ * @throws {CommandFailure} if the first connection to the agent fails
+ */
 export async function on(
   events: string,
   command: readonly string[],
@@ -50,14 +59,14 @@ export async function on(
     if (isEvent(name)) continue
     const meant = meantBy(name)
     const hint = meant === undefined ? 'docs/api.md lists the events.' : `did you mean ${meant}?`
-    // No more than a warning: a newer agent may have such an event.
+    // Only a warning, because a newer agent may have such an event.
     context.err.write(`murmur: Unknown event ${shown(name)}: ${hint}\n`)
   }
   const url = targetOf(options.api, context)
   const runner = options.once === true ? new OnOneHost(url, context) : new OnEachHost(context)
   const path = `/v1/events?types=${encodeURIComponent(events)}`
   try {
-    // Events that come while the program runs wait at the agent, which keeps thousands.
+    // Events that arrive while the command runs are buffered by the agent, which holds thousands.
     for await (const arrival of followUntilStopped(context, { url, path })) {
       const occasion = occasionOf(arrival, command)
       if (occasion !== undefined) await runner.take(occasion)
@@ -68,7 +77,7 @@ export async function on(
   }
 }
 
-/** Runs the program for every event, one at a time. */
+/** Runs the command for every event, one at a time. */
 class OnEachHost {
   private readonly context: CommandContext
   private readonly forget: () => void
@@ -93,25 +102,28 @@ class OnEachHost {
   }
 }
 
-/** How locks are had and used. */
+/** The lock operations, injectable for tests. */
 interface Locking {
   readonly acquire: typeof acquire
   readonly runGuarded: typeof runGuarded
 }
 
-/** Runs the program for those events whose lock this process gets. */
+/** Runs the command only for the events whose lock this process acquires. */
 export class OnOneHost {
   private readonly locking: Locking
   private readonly url: string
   private readonly context: CommandContext
   private readonly forget: () => void
-  /** Aborts at the first signal: no further program is started. */
+  /** Aborted by the first signal: no further command is started. */
   private readonly stopping = new AbortController()
-  /** Aborts at the second signal: locks are released at once. */
+  /** Aborted by the second signal: locks are released immediately. */
   private readonly leaving = new AbortController()
-  /** The events under way; at most AT_ONCE. */
+  /** The events being processed; at most `AT_ONCE`. */
   private readonly open = new Set<Promise<void>>()
-  /** Resolves when the program of the event before has ended: they run one at a time. */
+  /**
+   * Resolves when the command of the previous event has finished, so that commands run one at a
+   * time.
+   */
   private turn: Promise<unknown> = Promise.resolve()
   private child: Child | undefined
 
@@ -132,7 +144,7 @@ export class OnOneHost {
     if (this.open.size >= AT_ONCE) await Promise.race(this.open)
   }
 
-  /** Waits until no other host would run the program again for an event that is done here. */
+  /** Waits until no other host would repeat the command for an event that was handled here. */
   async end(): Promise<void> {
     this.stopping.abort()
     if (this.open.size > 0)
@@ -143,13 +155,17 @@ export class OnOneHost {
     this.forget()
   }
 
-  /** Gets the lock of an event, runs the program, and keeps the lock until no other host waits for it. */
+  /**
+   * Acquires the event's lock, runs the command, and holds the lock until the other hosts have
+   * stopped waiting for it.
+   */
   private async settle(occasion: Occasion): Promise<void> {
     const asked = performance.now()
     const lock = await this.lockFor(occasion)
     if (lock === undefined) return
-    // The event takes up a place for as long as at the host that runs it. Otherwise this host would be ahead of that one
-    // after AT_ONCE events, and release the locks of later ones while that one still waits for them.
+    // Occupy an in-flight slot for as long as the winning host does. Otherwise this host would run
+    // ahead after `AT_ONCE` events, and release the locks of later events while the other host
+    // still waits for them.
     if (lock === 'held') return pause(KEPT_MS - (performance.now() - asked), this.stopping.signal)
     const start = performance.now()
     try {
@@ -163,7 +179,9 @@ export class OnOneHost {
     }
   }
 
-  /** The lock of an event; 'held' where another host has it, undefined where it cannot be had. */
+  /**
+   * Returns the event's lock, 'held' if another host has it, or undefined if the request failed.
+   */
   private async lockFor(occasion: Occasion): Promise<AgentLock | 'held' | undefined> {
     const words = eventWords(occasion.event)
     try {
@@ -189,7 +207,7 @@ export class OnOneHost {
     }
   }
 
-  /** @returns whether the event is done; otherwise another host is to run the program */
+  /** @returns whether the event counts as handled; if not, another host should run the command */
   private async run(occasion: Occasion, lock: AgentLock): Promise<boolean> {
     const { context, stopping } = this
     if (stopping.signal.aborted) return false
@@ -197,7 +215,8 @@ export class OnOneHost {
       this.locking.runGuarded(lock, occasion.job, context, (child) => (this.child = child))
     const status = await runTold(occasion, run, context)
     this.child = undefined
-    // A program that failed by itself would fail elsewhere too; one that was interrupted may not.
+    // A command that failed on its own would fail elsewhere too, whereas an interrupted one might
+    // succeed.
     return status === 0 || (status !== null && !stopping.signal.aborted)
   }
 
@@ -206,7 +225,7 @@ export class OnOneHost {
   }
 }
 
-/** What to do for an arrival; undefined where the agent only says that some events were missed. */
+/** Returns undefined if the stream item only reports missed events. */
 function occasionOf({ data }: StreamedEvent, command: readonly string[]): Occasion | undefined {
   const event = readEvent(data)
   if (event === undefined) return undefined
@@ -219,14 +238,18 @@ function occasionOf({ data }: StreamedEvent, command: readonly string[]): Occasi
 }
 
 /**
- * The name of the lock: the same on all hosts that hear of one event and run the same program. A node
- * that goes down, comes back without a restart and goes down again counts as one event.
+ * Builds a lock name that is the same on all hosts that receive the same event and run the same
+ * command. If a node goes down, recovers without a restart and goes down again, both count as one
+ * event.
  */
 function lockNameOf({ event, job }: Occasion): string {
   return ['on', event.event, ...identityOf(event), digestOf(job.command)].join('/')
 }
 
-/** Events that several agents tell, each with an id of its own and in words of its own, and what is the same in all. */
+/**
+ * Events that several agents emit, each with its own ID and wording, mapped to the fields that are
+ * identical on all agents.
+ */
 const TOLD_BY_MANY: Readonly<Record<string, readonly string[]>> = {
   'view.changed': ['joined', 'gone'],
   'name.conflict': ['name', 'hostIds'],
@@ -238,21 +261,26 @@ const TOLD_BY_MANY: Readonly<Record<string, readonly string[]>> = {
   'clock.agrees': ['hostId'],
   'service.up': ['hostId', 'serviceId'],
   'service.down': ['hostId', 'serviceId'],
-  // After two changes back and forth the same one may come again within a minute.
+  // Includes `since`, because failing over and back can repeat the same change within a minute.
   'database.primary': ['namespace', 'database', 'primary', 'before', 'since'],
 }
 
-/** Events that have an epoch, but are about the agent that tells them: others have their own at the same epoch. */
+/**
+ * Events that have an epoch but concern only the emitting agent. Other agents emit their own at the
+ * same epoch.
+ */
 const OF_ONE_AGENT = ['ring.copy', 'ring.drop', 'ring.served', 'ring.decommissioned']
 
-/** What tells an event from others of its kind, and is the same on all agents. */
+/**
+ * Returns values that distinguish an event from others of its kind and are the same on all agents.
+ */
 function identityOf(event: ToldEvent): readonly string[] {
   const { hostId, generation, epoch, cut, id } = event
   if (event.event.startsWith('member.')) return [String(hostId).slice(0, 8), String(generation)]
   const shared = TOLD_BY_MANY[event.event]?.map((field) => event[field])
   if (shared !== undefined) return [digestOf(shared.map(inOrder))]
   if (OF_ONE_AGENT.includes(event.event)) return [String(id)]
-  // Other events are about the ring, or about one agent, which alone tells of them.
+  // The remaining events concern either the ring, or a single agent that alone emits them.
   return [String(cut ?? epoch ?? id)]
 }
 
@@ -265,7 +293,10 @@ function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12)
 }
 
-/** Runs the program and says how it ended. @returns its exit status, null where it was not run to its end */
+/**
+ * Runs the command and prints its outcome.
+ * @returns its exit status, or null if it did not run to completion
+ */
 async function runTold(
   { event, job }: Occasion,
   run: () => Promise<number>,

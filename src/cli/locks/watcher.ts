@@ -1,9 +1,10 @@
 /**
- * Takes over from a `murmur lock` that was killed: its program goes on and has the lock, for it has inherited the
- * connection. This process ends the program when the agent falls silent or ends the stream, as `murmur lock` would have.
- * Inside TLS it sees only that something is said: an agent whose lease is running out is silent.
+ * Takes over from a `murmur lock` that was killed. The command keeps running and keeps the lock,
+ * because it inherited the connection. This process terminates the command if the agent's
+ * heartbeats stop or the stream ends, as `murmur lock` would have. With TLS it cannot read the
+ * stream, but traffic is evidence enough: an agent whose lease is expiring stops sending.
  *
- * Arguments: the number of the program's process, or of its process group with a minus.
+ * Argument: the command's PID, or its negated process group ID.
  */
 import { Socket } from 'node:net'
 import { SILENCE } from '../../cluster/locks/times.js'
@@ -13,21 +14,21 @@ import { INHERITED } from './guard.js'
 const target = Number(process.argv[2])
 
 /**
- * Whether the program has ended. In a container whose first process waits for no others, an ended process stays in the
- * table for good, and gets signals like one that runs.
+ * Checks for a zombie too: in a container whose init process reaps no children, an exited process
+ * stays in the process table and still accepts signals.
  */
 const hasEnded = (): boolean => statOf(Math.abs(target))[0] === 'Z' || !send(target, 0)
 
 const lost = (): void => {
   connection.removeAllListeners('data')
-  // The connection stands until the program has ended: the agent keeps the lock as long.
+  // Keep the connection open, and so the lock held, until the command has exited.
   void endWith(target).then(() => process.exit())
 }
 const connection = new Socket({ fd: INHERITED, readable: true, writable: false })
 let silence = setTimeout(lost, SILENCE)
 connection.on('data', (said) => {
   if (hasEnded()) process.exit()
-  // An agent that stops says so, and waits for the end of the program.
+  // An agent that is shutting down sends `lost`, then waits for the command to exit.
   if (said.includes('"event":"lost"')) return lost()
   clearTimeout(silence)
   silence = setTimeout(lost, SILENCE)

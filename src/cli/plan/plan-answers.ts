@@ -1,4 +1,7 @@
-/** The commands of `murmur plan`: each reads a topology file, works out its answer, and prints or draws it. */
+/**
+ * Implements the `murmur plan` commands. Each reads a topology file, computes its result, and
+ * prints or draws it.
+ */
 import { sentence } from '../../base/sentence.js'
 import { isTooDeep, TOO_DEEP } from '../../base/json.js'
 import { allShown, shown } from '../../base/shown.js'
@@ -18,9 +21,9 @@ import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { changeJson, holdingsJson, rangesOf, topologyJson } from '../layout/plan-shapes.js'
 import type { CommandContext } from '../command-context.js'
 
-/** Problems of a file that are printed; the others are counted. */
+/** Problems beyond this number are only counted. */
 const MOST_PROBLEMS = 100
-/** The largest file: four times what a topology with the most tokens takes. */
+/** Four times the size of a topology with the maximum number of tokens. */
 export const TOPOLOGY_BYTES = 64 * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
@@ -46,7 +49,7 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
   print(JSON.stringify(answer), context)
 }
 
-/** @param changes in the order in which they are made */
+/** @param changes in the order in which they are applied */
 export async function planChanges(
   changes: readonly WhatIf[],
   options: PlanChangeOptions,
@@ -57,14 +60,14 @@ export async function planChanges(
   const file = await parsed(options.topology, context)
   const { tokens, data, rate } = options
   const sized = tokens === undefined ? changes : changes.map((one) => ({ ...one, tokens }))
-  // Names are compared as `topologyIn` gives them.
+  // Escape the names as `topologyIn` does, so that they match.
   const named = options.json ? sized : allShown(sized)
   const plan = planned(topologyIn(file, options), named, options)
   const sizes = data === undefined ? undefined : { data, rate }
   const title = named.map(titleOf).join(', ')
   await draw(plan, title, sizes, options, context)
   if (options.write !== undefined) {
-    // A file gets the true names, also where the text shows invisible characters of them.
+    // The file gets the exact names, even if the text output escapes invisible characters in them.
     const exact = planned(topologyIn(file, { ...options, json: true }), sized, options)
     await write(options.write, topologyJson(exact.after), context)
   }
@@ -74,7 +77,7 @@ export async function planChanges(
   print(text, context)
 }
 
-/** @throws {CommandFailure} where a change cannot be made */
+/** @throws {CommandFailure} if a change is impossible */
 function planned(from: Topology, changes: readonly WhatIf[], { topology }: PlanOptions): Plan {
   const found = planChange(from, changes, basename(topology))
   if (found.kind === 'refused') throw wrongUse(sentence(found.says))
@@ -95,7 +98,7 @@ async function parsed(file: string, { cwd }: CommandContext): Promise<unknown> {
   return found
 }
 
-/** Writes the picture and the page, where they are asked for. */
+/** Writes the SVG drawing and the HTML report, if requested. */
 async function draw(
   plan: Plan,
   title: string,
@@ -118,9 +121,10 @@ function print(text: string, { out }: CommandContext): void {
 }
 
 /**
- * The topology in a file. With --json its names are exact; text shows the invisible characters in them.
+ * Validates a parsed topology file. With --json the names stay exact; for text output their
+ * invisible characters are escaped.
  *
- * @throws {CommandFailure} with the problems of the file
+ * @throws {CommandFailure} listing the problems of the file
  */
 function topologyIn(file: unknown, { topology: name, json }: PlanOptions): Topology {
   const read = readTopology(json ? file : allShown(file))

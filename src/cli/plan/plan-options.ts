@@ -9,9 +9,9 @@ export interface PlanOptions {
 
 export interface PlanChangeOptions extends PlanOptions {
   readonly tokens?: number
-  /** Bytes of one copy of everything. */
+  /** The size of the data before replication, in bytes. */
   readonly data?: number
-  /** Bytes per second that a node takes in. */
+  /** The streaming throughput into each node, in bytes per second. */
   readonly rate: number
   readonly write?: string
 }

@@ -1,4 +1,7 @@
-/** `murmur plan`: what-if questions to a topology file. Their work is imported when they are asked. */
+/**
+ * Defines `murmur plan`, which runs what-if analyses on a topology file. The implementations are
+ * imported lazily.
+ */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { USUAL_RACK } from '../../ring/member.js'
 import type { WhatIf } from '../../ring/plan.js'
@@ -52,7 +55,7 @@ function question(plan: Command, name: string, description: string): Command {
 }
 
 function changeCommand(plan: Command, context: CommandContext): void {
-  /** The changes in the order of their flags, which is the order in which they are made. */
+  /** The changes in the order of their flags, which is the order in which they are applied. */
   const changes: WhatIf[] = []
   const change = (flags: string, says: string, read: (text: string) => WhatIf): Option =>
     new Option(flags, says).argParser((text: string) => changes.push(read(text)))
@@ -131,7 +134,7 @@ function readCount(text: string): number {
 
 const UNITS = ['', 'k', 'm', 'g', 't', 'p']
 
-/** The bytes of `2TiB`, `500 GB` or `1048576`. */
+/** Parses `2TiB`, `500 GB` or `1048576` into bytes. */
 function readSize(text: string): number {
   const [, digits, unit = '', binary] = /^(\d+(?:\.\d+)?) ?([kmgtp]?)(i?)b?$/i.exec(text) ?? []
   if (digits === undefined) throw new InvalidArgumentError('Expected a size such as 2TiB or 500GB.')
@@ -141,7 +144,7 @@ function readSize(text: string): number {
   return size
 }
 
-/** A size above 0: at a rate of nothing no copy ever ends. */
+/** Parses a size that must be positive, since streaming at rate 0 would never finish. */
 function readRate(text: string): number {
   const rate = readSize(text)
   if (rate > 0) return rate

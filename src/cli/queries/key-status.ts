@@ -1,4 +1,7 @@
-/** `murmur key status`: which keys each node has, and what hinders the next step of a rotation. */
+/**
+ * Implements `murmur key status`: each node's keys, and what blocks the next step of a key
+ * rotation.
+ */
 import { allShown } from '../../base/shown.js'
 import { ENCRYPTION_FACT, readEncryption } from '../../cluster/reports/encryption-fact.js'
 import { ask } from '../client/api.js'
@@ -17,7 +20,7 @@ export async function keyStatus(options: QueryOptions, context: CommandContext):
   const url = targetOf(options.api, context)
   const { members } = await ask(url, 'GET /v1/gossip', {})
   const doctor = await ask(url, 'GET /v1/doctor', {})
-  // A member of the ring that was stopped by `murmur leave` comes back, and needs the keys.
+  // A ring member that was stopped with `murmur leave` will return, and then needs the keys.
   const listed = members.some(({ gone }) => gone !== null)
     ? (await ask(url, 'GET /v1/status', {})).nodes
     : []

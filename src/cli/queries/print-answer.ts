@@ -1,4 +1,4 @@
-/** What most commands do: ask an agent, and print its answer. */
+/** The common pattern of most commands: call an agent and print its response. */
 import { allShown } from '../../base/shown.js'
 import type { RouteInput } from '../../client/question.js'
 import type { Route } from '../../client/routes.js'
@@ -12,7 +12,10 @@ export function getTextFormat({ terminal, columns, style }: Output): TextFormat 
   return { columns: terminal ? columns : Infinity, style }
 }
 
-/** Prints the answer as it came with --json, else as `layout` makes it. @returns the answer */
+/**
+ * Calls a route and prints the response: unchanged with --json, otherwise formatted by `layout`.
+ * @returns the response
+ */
 export async function printAnswer<R extends Route>(
   route: R,
   given: RouteInput<R>,

@@ -1,4 +1,4 @@
-/** The commands that ask one agent and print its answer, as text or as the JSON that came. */
+/** Implements the commands that query one agent and print its response as text or raw JSON. */
 import { allShown } from '../../base/shown.js'
 import type { QueryOptions } from '../asking.js'
 import { ask, asked, shortUrl } from '../client/api.js'
@@ -19,7 +19,7 @@ import { chosenBy, type Selection } from './selection.js'
 import { namedApi, runningTarget, targetOf } from '../local/target.js'
 
 interface CopiesOptions extends QueryOptions {
-  /** How many copies the keyspace keeps, such as `dc1=3`. */
+  /** The replication factor to assume, such as `dc1=3`. */
   readonly replication?: string
 }
 
@@ -37,7 +37,8 @@ export async function status(
     throw wrongUse('--watch cannot be combined with KEYSPACE.')
   const { api, replication } = options
   const names = options.resolveIp === true
-  // Text is made of an answer whose invisible characters are escaped.
+  // Text output filters a response with invisible characters escaped, so the filter is escaped the
+  // same way.
   const only = chosenBy(options.json ? options : allShown(options))
   const tags = options.tag !== undefined
   const versions = options.versions === true
@@ -104,8 +105,8 @@ export async function top(options: QueryOptions, context: CommandContext): Promi
 }
 
 /**
- * The URL to ask at each moment of a command that lasts. Of a local cluster it is that of any agent
- * that runs, because the one that was asked first may be killed meanwhile.
+ * Returns a function that picks the agent for each request of a long-running command. In a local
+ * cluster it picks any running agent, because the first one may be killed.
  */
 function choosing(options: QueryOptions, context: CommandContext): () => string {
   const given = namedApi(options.api, context.env)
@@ -123,7 +124,10 @@ export async function explainNode(
   )
 }
 
-/** `murmur explain database`: the node of that name, or else the primary of each database. */
+/**
+ * Implements `murmur explain database` without a name. Explains a node called "database" if there
+ * is one, otherwise lists the primary of each database.
+ */
 export async function explainDatabases(
   options: QueryOptions,
   context: CommandContext,
@@ -183,7 +187,7 @@ export async function failuredetector(
   await printAnswer('GET /v1/gossip', {}, options, context, failureDetectorLines)
 }
 
-/** Prints events as they come, until Ctrl-C. */
+/** Prints events as they arrive, until Ctrl-C. */
 export async function events(options: EventOptions, context: CommandContext): Promise<void> {
   const url = targetOf(options.api, context)
   const what = { url, path: '/v1/events', last: options.since }

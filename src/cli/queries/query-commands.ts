@@ -1,5 +1,5 @@
 /**
- * The commands that ask one agent: their names, flags and examples. Questions are in `queries.ts`.
+ * Names, flags and help of the commands that query one agent. Most are implemented in `queries.ts`.
  */
 import { Option, type Command } from 'commander'
 import { query } from './query.js'
@@ -114,7 +114,7 @@ Examples:
   murmur repair status --json | jq -r '.behind[].name'
 `
 
-/** `tag set`, `list` and `delete`. */
+/** Adds `tag set`, `tag list` and `tag delete`. */
 function tagCommands(program: Command, context: CommandContext): void {
   const tag = program
     .command('tag')

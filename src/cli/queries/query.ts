@@ -1,4 +1,4 @@
-/** Adds a command that asks one agent and prints the answer. */
+/** Adds a command that queries one agent, with the --api and --json flags. */
 import { Option, type Command } from 'commander'
 import { actionOf, jsonOption, type Work } from '../asking.js'
 import type * as Queries from './queries.js'

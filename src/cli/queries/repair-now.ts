@@ -1,4 +1,4 @@
-/** `murmur repair now`: copies are compared before their turn. */
+/** Implements `murmur repair now`, which starts anti-entropy repair ahead of schedule. */
 import { command, msg } from '../../base/message.js'
 import { allShown } from '../../base/shown.js'
 import { asked } from '../client/api.js'
@@ -7,7 +7,7 @@ import { nameList } from '../layout/names.js'
 import { targetOf } from '../local/target.js'
 import type { QueryOptions } from '../asking.js'
 
-/** @param keyspace all of them when absent */
+/** @param keyspace the keyspace to repair; all keyspaces if undefined */
 export async function repairNow(
   keyspace: string | undefined,
   options: QueryOptions,

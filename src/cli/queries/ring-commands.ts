@@ -1,11 +1,14 @@
-/** `ring`, `endpoints` and `describering`: who owns what, as the asked agent knows it. */
+/**
+ * Defines `ring`, `endpoints` and `describering`, which show ownership as the contacted agent sees
+ * it.
+ */
 import { Option, type Command } from 'commander'
 import { query } from './query.js'
 import type { CommandContext } from '../command-context.js'
 
 export const KEYSPACE = 'show effective ownership in this keyspace, counting all replicas'
 
-/** How many copies to count, while the ring has no keyspaces that say it. */
+/** The flag for the replication factor to assume if the keyspace does not exist. */
 export function replicationOption(): Option {
   const says = 'replication factor to assume: 3 (per datacenter), dc1=3,dc2=2 or simple:3'
   return new Option('--replication <FACTOR>', says)

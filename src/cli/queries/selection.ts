@@ -1,12 +1,15 @@
-/** `status --tag role=db --state down`: which nodes are shown. */
+/** The node filters of `murmur status`, as in `--tag role=db --state down`. */
 import { InvalidArgumentError, Option } from 'commander'
 import type { NodeStatus } from '../../cluster/reports/status.js'
 import { CommandFailure } from '../failure.js'
 
 export interface Selection {
-  /** Each is KEY=VALUE, or KEY for any value; all of them must hold. */
+  /** Each entry is KEY=VALUE, or KEY for any value. A node must match all of them. */
   readonly tag?: readonly string[]
-  /** States and livenesses: a node must be in one of the states, and have one of the livenesses. */
+  /**
+   * Ring states and liveness values. A node must match one of the given states and one of the given
+   * liveness values.
+   */
   readonly state?: readonly string[]
 }
 
@@ -30,12 +33,12 @@ export function stateOption(): Option {
     })
 }
 
-/** The values of an option that may be repeated. */
+/** Collects the values of a repeatable option. */
 function appended(given: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), given]
 }
 
-/** Whether a node is shown; undefined where all are. */
+/** Returns a predicate for the selected nodes, or undefined if no filter is set. */
 export function chosenBy({
   tag = [],
   state = [],

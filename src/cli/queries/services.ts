@@ -1,4 +1,7 @@
-/** `murmur services` and `murmur service`: what runs beside the agents, and how it is. */
+/**
+ * Implements `murmur services` and `murmur service`, which list and manage the service instances
+ * registered with agents.
+ */
 import { command, msg, renderMessage } from '../../base/message.js'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { natural } from '../../base/natural.js'
@@ -16,7 +19,10 @@ import { trimmedLines } from '../layout/table.js'
 import { targetOf } from '../local/target.js'
 import { idOf, readService } from '../../agent/configuration/service-text.js'
 
-/** The services of all agents, or those of a name, and with `watch` what changes, until Ctrl-C. */
+/**
+ * Lists the service instances of all agents, optionally filtered by name. With `watch`, then prints
+ * changes until Ctrl-C.
+ */
 export async function listServices(
   name: string | undefined,
   options: QueryOptions & { readonly tag?: string; readonly watch?: true },
@@ -42,7 +48,8 @@ export async function listServices(
   const path = '/v1/events?types=service.*'
   let isListed = false
   for await (const { data } of followUntilStopped(context, { url, path, all: true })) {
-    // Only once the stream is open: a change between the two would never be told.
+    // List only once the stream is open, so that no change falls between the listing and the
+    // stream.
     if (!isListed) await list()
     isListed = true
     if (data === '') continue
@@ -53,7 +60,7 @@ export async function listServices(
   }
 }
 
-/** @param none what is said in place of an empty table */
+/** @param none the message to print instead of an empty table */
 function serviceLines(services: readonly ServiceLine[], none: string, colours: Colours): string[] {
   if (services.length === 0) return [none]
   const sorted = [...allShown(services)].sort(
@@ -72,7 +79,7 @@ function serviceLines(services: readonly ServiceLine[], none: string, colours: C
   ]
 }
 
-/** Has the asked agent watch a service. */
+/** Registers a service instance with the contacted agent. */
 export async function addService(
   words: readonly string[],
   options: QueryOptions,
@@ -92,7 +99,7 @@ export async function addService(
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
 }
 
-/** What an operator says of a service beside the asked agent. */
+/** Drains, resumes or deregisters a service instance of the contacted agent. */
 export async function tellService(
   deed: 'drain' | 'resume' | 'remove',
   id: string,

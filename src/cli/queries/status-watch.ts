@@ -1,4 +1,7 @@
-/** `status --watch`: the table and the last events of one agent, repainted as things change. */
+/**
+ * Implements `status --watch`: the status table and recent events of one agent, redrawn on each
+ * change.
+ */
 import type { WatchedCluster } from '../layout/watching.js'
 import { watchCluster } from '../layout/watching.js'
 import { Screen } from '../terminal/screen.js'
@@ -6,7 +9,10 @@ import { pictureLines, type Picture } from '../layout/picture.js'
 import { ask } from '../client/api.js'
 import { coloursFor, type CommandContext } from '../command-context.js'
 
-/** Runs until Ctrl-C. @throws {CommandFailure} when nobody answers at first */
+/**
+ * Runs until Ctrl-C.
+ * @throws {CommandFailure} if the first request fails
+ */
 export async function watchStatus(
   choose: () => string,
   look: Pick<Picture, 'names' | 'selection' | 'api'>,

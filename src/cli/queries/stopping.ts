@@ -1,4 +1,7 @@
-/** `murmur leave` and `murmur drain`: stop a node, at once or only when the cluster can spare it. */
+/**
+ * Implements `murmur leave` and `murmur drain`, which stop a node immediately or only once that is
+ * safe.
+ */
 import { command, msg } from '../../base/message.js'
 import { allShown } from '../../base/shown.js'
 import type { StoppingAnswer } from '../../client/answers.js'
@@ -10,12 +13,11 @@ import { targetOf } from '../local/target.js'
 import { urlOfNode } from './url-of-node.js'
 import type { QueryOptions } from '../asking.js'
 
-/** Between two questions whether the node may stop. */
 const PAUSE_MS = 500
 
 type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
 
-/** @param node the node to stop; that of the asked agent when absent */
+/** @param node the node to stop; defaults to the contacted agent */
 export async function stopNode(
   how: 'leave' | 'drain',
   node: string | undefined,
@@ -26,7 +28,8 @@ export async function stopNode(
   if (options.wait !== undefined && !ifSafe)
     throw wrongUse('--wait requires --if-safe. Without it the node stops immediately.')
   const url = await urlOf(node, ifSafe ? [how, '--if-safe'] : [how], options, context)
-  // An old agent ignores the parameter `safe` and would stop. This question fails there: it has no such route.
+  // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
+  // check, so the command fails first.
   if (ifSafe) checkSafe(await stoppingWithin(url, wait, context))
   const { body, answer } = await asked(url, `POST /v1/${how}`, ifSafe ? { safe: true } : {})
   const { reasons } = allShown(answer)
@@ -38,7 +41,10 @@ export async function stopNode(
   context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)
 }
 
-/** `murmur drain --check`. @throws {CommandFailure} with the reasons when the node may not stop */
+/**
+ * Implements `murmur drain --check`.
+ * @throws {CommandFailure} with the reasons if the node is not safe to stop
+ */
 export async function sayWhetherSafe(
   node: string | undefined,
   options: StopOptions,
@@ -53,7 +59,7 @@ export async function sayWhetherSafe(
   context.out.write(`${shown.node} is safe to stop.\n${endingText(shown.locks)}`)
 }
 
-/** What ends with the agent, though the cluster can spare it. */
+/** Describes the locks that stopping the agent would release, even though stopping is safe. */
 function endingText(locks: StoppingAnswer['locks']): string {
   if (locks === undefined || locks.count === 0) return ''
   const more = locks.count - locks.names.length
@@ -73,7 +79,7 @@ async function urlOf(
   return urlOfNode(target, node, wait === undefined ? args : [...args, '--wait', String(wait)])
 }
 
-/** @throws {CommandFailure} with the reasons when the node may not stop */
+/** @throws {CommandFailure} with the reasons if the node is not safe to stop */
 function checkSafe(answer: StoppingAnswer): void {
   if (answer.safe) return
   throw new CommandFailure(
@@ -83,9 +89,10 @@ function checkSafe(answer: StoppingAnswer): void {
 }
 
 /**
- * The answer once the node may stop, or the last one after so many seconds. Prints on stderr what it waits for.
+ * Polls until the node is safe to stop or `seconds` have passed, and returns the last response.
+ * Prints the reasons for waiting to stderr.
  *
- * @throws {CommandFailure} at Ctrl-C, where the node may stop by then
+ * @throws {CommandFailure} on Ctrl-C, even if the node has become safe to stop
  */
 async function stoppingWithin(
   url: string,
@@ -113,7 +120,7 @@ async function stoppingWithin(
         continue
       }
       silent = 0
-      // Ctrl-C is no consent: what follows the wait is the end of the node.
+      // Ctrl-C must not count as consent, since the caller would stop the node next.
       if (answer.safe && wait.isGivenUp)
         throw new CommandFailure('Interrupted. The node was not stopped.')
       if (answer.safe || isLast) return answer
@@ -143,7 +150,7 @@ async function stopping(url: string): Promise<StoppingAnswer> {
   }
 }
 
-/** For agents of an earlier release, of which there are some during every rolling upgrade. */
+/** The error for an agent that predates the safety check, as is common during a rolling upgrade. */
 function tooOldToSay(url: string): CommandFailure {
   return new CommandFailure(
     msg`The agent at ${shortUrl(url)} is too old to check whether it is safe to stop. Make sure that

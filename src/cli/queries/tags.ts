@@ -1,4 +1,7 @@
-/** `murmur tag`: tags are facts of the asked agent, which gossip spreads to all. */
+/**
+ * Implements `murmur tag`. Tags are node metadata of the contacted agent, which gossip spreads to
+ * all nodes.
+ */
 import { allShown, shown } from '../../base/shown.js'
 import { TAG } from '../../cluster/reports/status.js'
 import { ask, shortUrl } from '../client/api.js'
@@ -10,10 +13,13 @@ import { trimmedLines } from '../layout/table.js'
 import { targetOf } from '../local/target.js'
 import type { QueryOptions } from '../asking.js'
 
-/** The key of a fact has at most 64 bytes, and a tag adds a prefix to its own key. */
+/** A metadata key has at most 64 bytes, including the prefix that marks it as a tag. */
 const KEY = /^[\w.-]{1,60}$/
 
-/** Gives the asked agent tags. @param pairs each KEY=VALUE */
+/**
+ * Sets tags on the contacted agent.
+ * @param pairs each KEY=VALUE
+ */
 export async function setTags(
   pairs: readonly string[],
   options: QueryOptions,
@@ -31,7 +37,6 @@ export async function setTags(
   context.out.write(`${options.json ? JSON.stringify({ set: Object.fromEntries(tags) }) : text}\n`)
 }
 
-/** Takes tags of the asked agent back. */
 export async function deleteTags(
   keys: readonly string[],
   options: QueryOptions,
@@ -44,7 +49,7 @@ export async function deleteTags(
   context.out.write(`${options.json ? JSON.stringify({ deleted: keys }) : text}\n`)
 }
 
-/** Prints the tags of all nodes that have some. */
+/** Prints the tags of every node that has any. */
 export async function listTags(options: QueryOptions, context: CommandContext): Promise<void> {
   const { nodes } = await ask(targetOf(options.api, context), 'GET /v1/status', {})
   if (nodes.some(({ tags }) => tags === undefined))

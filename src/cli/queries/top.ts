@@ -1,4 +1,7 @@
-/** `murmur top`: the cluster live in a terminal, as one agent sees it. Keys sort and scroll its nodes. */
+/**
+ * Implements `murmur top`: a live terminal view of the cluster as one agent sees it, with keys to
+ * sort and scroll.
+ */
 import { allShown } from '../../base/shown.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 import { ask, asked, shortUrl } from '../client/api.js'
@@ -9,12 +12,15 @@ import { watchCluster } from '../layout/watching.js'
 import { Screen } from '../terminal/screen.js'
 import type { QueryOptions } from '../asking.js'
 
-/** Nodes that are not up whose stories are asked for, to show since when. Each costs a request per change. */
+/**
+ * For at most this many nodes that are not up, the view fetches since when. Each costs one request
+ * per refresh.
+ */
 const MOST_AWAY = 8
 const SECOND = 1000
-/** q and Ctrl-C, which is a key like others where a terminal gives each key at once. */
+/** q and Ctrl-C, which arrives as an ordinary key in raw mode. */
 const ENDS: ReadonlySet<string> = new Set(['q', '\u0003'])
-/** How many nodes the arrows and the keys for pages scroll by. */
+/** How many nodes the arrow and page keys scroll by. */
 const STEPS: Readonly<Record<string, number>> = {
   '\u001b[A': -1,
   '\u001b[B': 1,
@@ -22,7 +28,10 @@ const STEPS: Readonly<Record<string, number>> = {
   '\u001b[6~': 10,
 }
 
-/** Shows the cluster until q or Ctrl-C, or prints it once into a pipe. @param choose the URL to ask now */
+/**
+ * Shows the cluster until q or Ctrl-C, or prints it once if the output is not a terminal.
+ * @param choose returns the URL of the agent to query
+ */
 export async function showTop(
   choose: () => string,
   options: QueryOptions,
@@ -43,7 +52,10 @@ export async function showTop(
   context.out.write(`${lines.join('\n')}\n`)
 }
 
-/** The answers as they come, without locks: `murmur locks --json` has all of them. */
+/**
+ * Fetches the raw responses for --json. Locks are omitted, since `murmur locks --json` lists them
+ * all.
+ */
 async function rawFrom(url: string): Promise<Readonly<Record<string, unknown>>> {
   const [status, doctor, moves] = await Promise.all(
     (['GET /v1/status', 'GET /v1/doctor', 'GET /v1/moves'] as const).map(
@@ -53,7 +65,10 @@ async function rawFrom(url: string): Promise<Readonly<Record<string, unknown>>> 
   return { status, doctor, moves }
 }
 
-/** What the picture shows beside the status. @throws {CommandFailure} when the agent does not answer */
+/**
+ * Fetches the data shown besides the status.
+ * @throws {CommandFailure} if the agent does not respond
+ */
 async function answersFrom(
   url: string,
   status: ClusterStatus,
@@ -64,14 +79,16 @@ async function answersFrom(
   const [doctor, moves, locks, since] = await Promise.all([
     ask(url, 'GET /v1/doctor', {}, how),
     ask(url, 'GET /v1/moves', {}, how),
-    // Without a ring this is refused, and there are no locks. Where voters are missing the doctor says so.
+    // This request fails without a ring, in which case there are no locks, or without a quorum of
+    // voters, which the doctor reports.
     ask(url, 'GET /v1/locks', {}, how).then(
       (page) => page.locks,
       () => [],
     ),
     Promise.all(
       away.slice(0, MOST_AWAY).map(async ({ hostId }) => {
-        // The picture is needed most while nodes are away: one without a story is shown without its time.
+        // The view matters most while nodes are down, so a failed request only omits that node's
+        // time.
         const since = await ask(url, 'GET /v1/explain/:node', { node: hostId }, how).then(
           (story) => story.since,
           () => null,
@@ -125,7 +142,7 @@ class Top {
     }
   }
 
-  /** What a key changes in the picture. */
+  /** Handles a key press, and returns the resulting changes to the view. */
   private pressed(key: string): Partial<TopLook> {
     const { order, isReversed, skipped, seen } = this.look
     const last = (seen.status === undefined ? 1 : present(seen.status).length) - 1

@@ -1,4 +1,4 @@
-/** Finds the agent of another node than the asked one. */
+/** Finds the API of a node other than the contacted one. */
 import { command, msg, remoteCommand } from '../../base/message.js'
 import { shown } from '../../base/shown.js'
 import { apiToken } from '../../agent/api/own-token.js'
@@ -7,13 +7,14 @@ import { ask, shortUrl } from '../client/api.js'
 import { CommandFailure } from '../failure.js'
 
 /**
- * The URL of the agent of a node. The agent has answered there, so that a command does not change another
- * node that has taken over the address.
+ * Returns the URL of a node's agent. Verifies the host ID at that URL, so that a command cannot
+ * affect another node that has taken over the address.
  *
  * @param asked the URL of an agent that knows the node
- * @param called the name, host id or address of the node
- * @param args the command to type on the host of the node, where its agent cannot be asked from here
- * @throws {CommandFailure} where the node is down, or cannot be asked from here
+ * @param called the name, host ID or address of the node
+ * @param args the command to suggest running on the node's host if its agent is unreachable from
+ *   here
+ * @throws {CommandFailure} if the node is down or unreachable
  */
 export async function urlOfNode(
   asked: string,

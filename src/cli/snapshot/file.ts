@@ -1,6 +1,6 @@
 /**
- * Reads a snapshot file: compressed lines of JSON. The first line describes the cluster, then there is one
- * for each row, and one with the number of rows: a file without it is not whole.
+ * Reads a snapshot file, which is gzipped JSON lines: a header that describes the cluster, one line
+ * per row, and a trailer with the row count. A file without the trailer is truncated.
  */
 import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -26,26 +26,28 @@ export interface SavedRow {
 
 export interface Snapshot {
   readonly head: SnapshotHead
-  /** The rows, ordered by keyspace. Throws at the end where the file is not whole. */
+  /** The rows, ordered by keyspace. Throws at the end if the file is truncated. */
   readonly rows: AsyncGenerator<SavedRow, void, undefined>
-  /** The keyspaces of which rows may be missing: all of them once the rows were read. */
+  /**
+   * The keyspaces that may be missing rows. This set is complete only after all rows have been
+   * read.
+   */
   readonly short: ReadonlySet<string>
 }
 
-/** The first line of a newer format: the number of the present one is 1. */
+/** Matches the header of a newer format. The current format is version 1. */
 const Newer = v.looseObject({ snapshot: v.pipe(v.number(), v.minValue(2)) })
 
-/** How every snapshot begins. */
 const BEGINNING = '{"snapshot":'
 
-/** The file lacks its end. The rows before the cut are right. */
+/** The snapshot is truncated. The rows before the truncation are valid. */
 export class CutOff extends CommandFailure {
   constructor(file: string, rows: number) {
     super(`${file} is truncated after ${rows} rows. Use another snapshot.`)
   }
 }
 
-/** @throws {CommandFailure} where the file is no snapshot, or cannot be read */
+/** @throws {CommandFailure} if the file is unreadable or not a snapshot */
 export async function openSnapshot(file: string, context: CommandContext): Promise<Snapshot> {
   const lines = linesIn(file, resolve(context.cwd, file))
   const first = (await lines.next()).value ?? ''
@@ -66,10 +68,11 @@ export async function openSnapshot(file: string, context: CommandContext): Promi
 }
 
 /**
- * The checksum of a file stands at its end, and only it tells of a changed bit: before that wrong rows look right. What
- * comes before a cut is right, and a pipe can be read only once.
+ * Verifies the gzip checksum before any row is used: it is at the end of the file, and until then
+ * corrupt rows look valid. Truncation is tolerated, and pipes are skipped because they can be read
+ * only once.
  *
- * @throws {CommandFailure} where the file is damaged
+ * @throws {CommandFailure} if the file is corrupt
  */
 export async function refuseDamaged(file: string, { cwd }: CommandContext): Promise<void> {
   const path = resolve(cwd, file)
@@ -80,12 +83,15 @@ export async function refuseDamaged(file: string, { cwd }: CommandContext): Prom
   }
 }
 
-/** Ends at a cut without an error, which would discard what was unpacked and not read yet. */
+/**
+ * Ends without an error on truncated input, since an error would discard data that is decompressed
+ * but not yet read.
+ */
 function unpacking(): Gunzip {
   return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/** @param short is given the keyspaces that a line behind the number of rows names */
+/** @param short receives the incomplete keyspaces listed in an optional line after the trailer */
 async function* rowsIn(
   file: string,
   lines: AsyncGenerator<string, void, undefined>,
@@ -105,7 +111,7 @@ async function* rowsIn(
     if (!last.success || !('rows' in last.output) || last.output.rows !== count) break
     const more = v.safeParse(snapshotLines.short, parsedJson((await lines.next()).value ?? ''))
     if (more.success) for (const name of more.output.short) short.add(name)
-    // The checksum comes behind the last line.
+    // Read to the end of the stream, so that the gzip checksum is verified.
     await lines.next()
     return
   }
@@ -115,7 +121,7 @@ async function* rowsIn(
 async function* linesIn(file: string, path: string): AsyncGenerator<string, void, undefined> {
   const bytes = createReadStream(path)
   const text = unpacking()
-  // `pipe` does not pass errors on: the reader of the text is to get those of the file too.
+  // `pipe` does not propagate errors, so forward file errors to the reader.
   bytes.on('error', (error) => text.destroy(error)).pipe(text)
   text.setEncoding('utf8')
   try {

@@ -1,4 +1,7 @@
-/** `murmur snapshot list`: what is in snapshots. Each is read to its end, which finds damage. */
+/**
+ * Implements `murmur snapshot list`. Each snapshot is read to its end, which also detects
+ * corruption.
+ */
 import { shown } from '../../base/shown.js'
 import type { CommandContext } from '../command-context.js'
 import { joinMessages } from '../../base/message.js'
@@ -17,7 +20,7 @@ interface ListedSnapshot {
   readonly keyspaces: readonly { readonly name: string; readonly rows: number }[]
 }
 
-/** @throws {CommandFailure} where one of them is not whole, once the others are listed */
+/** @throws {CommandFailure} if any snapshot is invalid, after listing the others */
 export async function listSnapshots(
   files: readonly string[],
   { json }: { readonly json?: true },

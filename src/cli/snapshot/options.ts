@@ -2,7 +2,7 @@
 import type { QueryOptions } from '../asking.js'
 
 export interface SaveOptions extends QueryOptions {
-  /** Save although rows may be missing. */
+  /** Save even if rows may be missing. */
   readonly partial?: true
 }
 

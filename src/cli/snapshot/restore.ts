@@ -1,6 +1,6 @@
 /**
- * `murmur snapshot restore`: creates the keyspaces that are missing, sets the settings that differ, and
- * writes every row as a client does. A restore that broke off can simply be run again.
+ * Implements `murmur snapshot restore`: creates missing keyspaces, applies settings that differ,
+ * and writes every row as a client would. An interrupted restore can simply be run again.
  */
 import { shown } from '../../base/shown.js'
 import { command, msg } from '../../base/message.js'
@@ -58,13 +58,13 @@ export async function restoreSnapshot(
 }
 
 interface NeededChange {
-  /** What to print once it is done. */
+  /** The message to print once the change is complete. */
   readonly says: string
   readonly change: ChangeBody
 }
 
 /**
- * The changes after which the ring has the keyspaces and settings of the snapshot.
+ * Returns the ring changes that create the snapshot's keyspaces and apply its settings.
  *
  * @param only a single keyspace to restore, without settings
  */
@@ -91,10 +91,15 @@ async function changesFor(
   return [...created, ...set]
 }
 
-/** An agent has room for 64 pending changes and 16 KiB of them, which others need too. */
+/**
+ * Half of an agent's limit of 64 pending changes and 16 KiB, leaving capacity for other clients.
+ */
 const AT_ONCE = { changes: 32, bytes: 8192 }
 
-/** Takes the first of `left` to their ends. @throws {CommandFailure} where the ring refuses one */
+/**
+ * Removes a batch of changes from the front of `left`, requests them and waits for them.
+ * @throws {CommandFailure} if one is rejected
+ */
 async function carryOutSome(
   url: string,
   left: NeededChange[],
@@ -112,11 +117,15 @@ async function carryOutSome(
     )
     requested.add(change, checked(body, accepted, url, '/v1/changes').ids)
   }
-  // Another change may wait for a dead node, or copy for hours: rows can be written meanwhile.
+  // Do not wait for unrelated changes, which may be blocked by a dead node or stream for hours.
+  // Rows can be written meanwhile.
   await settled(url, requested, context, { until: 'done' })
 }
 
-/** The replication is the snapshot's, so a refusal of it, as for a datacenter that is not here, names a step besides. */
+/**
+ * Adds advice to a rejected keyspace creation. The snapshot's replication may not suit this
+ * cluster, for example if it names a missing datacenter.
+ */
 function notCreated(thrown: unknown, keyspace: string): unknown {
   if (!(thrown instanceof CommandFailure) || thrown.code !== 'change.refused') return thrown
   const create = command('keyspace create', keyspace, '--replication', 'DC=N')
@@ -125,8 +134,9 @@ function notCreated(thrown: unknown, keyspace: string): unknown {
 }
 
 /**
- * @param only the keyspace whose rows are wanted; undefined for all
- * @param cutOff is told where the rows end at a cut: a failure would drop those that wait for their request
+ * @param only the keyspace to keep; undefined for all
+ * @param cutOff called if the snapshot is truncated. Throwing instead would drop the rows that are
+ *   waiting to be sent.
  */
 async function* rowsOf(
   rows: AsyncIterable<SavedRow>,
@@ -147,7 +157,7 @@ interface Group {
   readonly rows: RowsFile['rows']
 }
 
-/** The rows of each keyspace, which follow each other in a snapshot. */
+/** Groups the rows by keyspace. The rows of a keyspace are consecutive in a snapshot. */
 async function* groupsOf(rows: AsyncGenerator<SavedRow, void>): AsyncGenerator<Group, void> {
   let next = await rows.next()
   while (next.done !== true) {

@@ -1,6 +1,6 @@
 /**
- * `murmur snapshot save`: writes what an agent gathers to a file. The file gets its name only once it is
- * whole.
+ * Implements `murmur snapshot save`: streams a snapshot from an agent to a temporary file, which
+ * gets its final name only when complete.
  */
 import { randomUUID } from 'node:crypto'
 import { createWriteStream, existsSync } from 'node:fs'
@@ -27,16 +27,16 @@ import type { SaveOptions } from './options.js'
 
 /** A snapshot has all rows, so only its owner may read it. */
 const PRIVATE = 0o600
-/** Bytes that are kept for the last two lines, of which one may name all keyspaces. */
+/** Enough to hold the last two lines, one of which may list all keyspaces. */
 const TAIL = 256 * 1024
 const LINE_FEED = 0x0a
 /**
- * After so long without a piece the agent counts as gone. Between two pieces it reads rows from other
- * nodes, some of which may be slow.
+ * The agent is considered gone after this long without data. Between chunks it reads rows from
+ * other nodes, which may be slow.
  */
 const SILENCE_MS = 60_000
 
-/** @throws {CommandFailure} where not everything could be saved; then there is no file */
+/** @throws {CommandFailure} if the snapshot is incomplete, in which case no file is left */
 export async function saveSnapshot(
   given: string | undefined,
   options: SaveOptions,
@@ -48,13 +48,13 @@ export async function saveSnapshot(
   if (existsSync(target)) throw taken(file)
   const stop = new AbortController()
   const forget = context.onStop(() => stop.abort())
-  // Under a name of its own: another command may save under the same name, and would write into the same file.
+  // A unique temporary name, in case another command is saving to the same target.
   const part = `${target}.${randomUUID()}.part`
   try {
     const rows = await gather(url, part, options, context, stop.signal)
     const { size } = await stat(part)
     if (!(await hasNamed(part, target))) throw taken(file)
-    // Not every folder can be synced, such as one of a network share.
+    // Some directories cannot be synced, for example on a network share.
     await syncFolder(dirname(target)).catch(() => undefined)
     const none =
       rows > 0
@@ -68,7 +68,7 @@ export async function saveSnapshot(
     throw new CommandFailure(`Cannot save ${shown(file)}: ${shown(errorText(thrown))}.`)
   } finally {
     forget()
-    // Where it could not be made, it cannot be looked for either.
+    // If the file could not be created, removing it may fail for the same reason.
     await rm(part, { force: true }).catch(() => undefined)
   }
 }
@@ -77,27 +77,34 @@ function taken(file: string): CommandFailure {
   return wrongUse(`${file} already exists. Choose another file name.`)
 }
 
-/** Gives a whole snapshot its name. @returns false where another file got that name meanwhile */
+/**
+ * Gives a complete snapshot its final name.
+ * @returns false if another file has taken that name meanwhile
+ */
 async function hasNamed(part: string, target: string): Promise<boolean> {
   try {
     await link(part, target)
   } catch (error) {
     if (errorCodes(error).includes('EEXIST')) return false
-    // Some file systems do not know a second name for a file.
+    // Some file systems do not support hard links.
     await rename(part, target)
   }
   return true
 }
 
-/** The name of a file that the user did not name, such as `blue-20260301-083212.snapshot` (UTC). */
+/** Returns a name such as `blue-20260301-083212.snapshot`, with the time in UTC. */
 async function nameFor(url: string, context: CommandContext): Promise<string> {
   const { cluster } = await ask(url, 'GET /v1/cluster', {})
   const time = new Date(context.wall()).toISOString().slice(0, 19).replace(/[-:]/g, '')
-  // The name of a cluster may have slashes, and that of a file may not.
+  // A cluster name may contain slashes, but a file name may not.
   return `${cluster.replace(/[/\\]/g, '-')}-${time.replace('T', '-')}.snapshot`
 }
 
-/** Writes the snapshot to `part`. @returns how many rows it has @throws {CommandFailure} where some are missing */
+/**
+ * Writes the snapshot to `part`.
+ * @returns the number of rows
+ * @throws {CommandFailure} if rows are missing
+ */
 async function gather(
   url: string,
   part: string,
@@ -124,7 +131,8 @@ async function gather(
       bytesOf(response, SILENCE_MS),
       counting,
       createGzip(),
-      // On the disk before it gets its name: a loss of power would else leave an empty file that looks like a backup.
+      // Flush before the file gets its final name, or a power loss could leave an empty file that
+      // looks like a backup.
       createWriteStream(part, { mode: PRIVATE, flush: true }),
       { signal },
     )

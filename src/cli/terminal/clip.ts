@@ -1,14 +1,16 @@
 /**
- * Cuts, wraps and pads lines by the columns that they take on a terminal: colour sequences take none, and characters of East
- * Asia and emoji two.
+ * Clips, wraps and pads lines by their width on a terminal. Colour sequences take no columns; East
+ * Asian characters and emoji take two.
  */
 
 const SEQUENCE = /\u001b\[[0-9;]*m/y
 const RESET = '\u001b[0m'
 
-/** Text in which each character takes one column, as nearly all has: tables of large rings have millions of them. */
+/**
+ * A fast path for text with one column per character. Tables of large rings have millions of
+ * characters.
+ */
 const SIMPLE = /^[ -~]*$/
-/** What is drawn over the character before it. */
 const OVER = /[\p{Mn}\p{Me}]/u
 const WIDE =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u
@@ -31,7 +33,7 @@ export function clip(line: string, width: number): string {
   return `${kept}${width > 0 ? '…' : ''}${coloured ? RESET : ''}`
 }
 
-/** Breaks a line between words into lines of `width`. A word that is longer is cut. */
+/** Wraps a line at spaces to `width` columns. A longer word is clipped. */
 export function wrap(line: string, width: number): string[] {
   const lines: string[] = []
   for (const word of line.split(' ')) {
@@ -39,7 +41,8 @@ export function wrap(line: string, width: number): string[] {
     if (lines.length > 0 && visibleLength(longer) <= width) lines[lines.length - 1] = longer
     else lines.push(word)
   }
-  // Each line is painted by itself, so a colour that goes on is repeated at the beginning of the next one.
+  // Each line is drawn separately, so a colour that is still active is repeated at the start of the
+  // next line.
   let colour = ''
   return lines.map((each) => {
     const text = colour + each
@@ -68,7 +71,7 @@ export function wrapParagraph(text: string, width: number, prefix = ''): string[
   return lines.map((line, index) => (index === 0 ? prefix : ' '.repeat(indent)) + line)
 }
 
-/** The columns that a line takes. */
+/** Returns the width of a line in terminal columns. */
 export function visibleLength(line: string): number {
   if (SIMPLE.test(line)) return line.length
   let length = 0
@@ -81,7 +84,7 @@ export function visibleLength(line: string): number {
   return length
 }
 
-/** The text with blanks behind it, so that it takes at least `width` columns. */
+/** Pads the text with trailing spaces to at least `width` columns. */
 export function padded(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - visibleLength(text)))
 }

@@ -2,14 +2,13 @@
 import type { CommandContext } from '../command-context.js'
 
 export interface Progress {
-  /** @param share of the work that is done; undefined where its end is not known */
+  /** @param share the completed fraction of the work, or undefined if the total is unknown */
   at(share: number | undefined, name: string): void
   end(): void
 }
 
 const STEPS = 1000
 const WHOLE = '{bar} {percentage} %  {name}  {eta_formatted} left'
-/** For work whose end is not known. */
 const ENDLESS = '{name} in {duration_formatted}'
 const INVISIBLE: Progress = { at: () => undefined, end: () => undefined }
 

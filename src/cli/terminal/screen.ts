@@ -1,6 +1,6 @@
 /**
- * A picture of lines that is repainted in place, only where lines changed. It is on the terminal's
- * alternate screen, so that the text from before comes back at the end.
+ * A full-screen view that redraws only the lines that changed. It uses the terminal's alternate
+ * screen, so that the previous content is restored on exit.
  */
 import { type Output, type CommandContext } from '../command-context.js'
 import { clip, visibleLength } from './clip.js'
@@ -12,11 +12,11 @@ const CLEAR_REST = '\u001b[K'
 
 export class Screen {
   private readonly out: Output
-  /** Ends what the constructor listens to: at most two. */
+  /** Functions that remove the listeners added by the constructor; at most two. */
   private readonly forget: readonly ((() => void) | undefined)[]
-  /** Draws the picture for a size of the terminal. */
+  /** Renders the lines for a given terminal size. */
   private draw: (columns: number, rows: number) => readonly string[] = () => []
-  /** The lines on the terminal; at most as many as it has rows. */
+  /** The lines currently on the terminal; at most one per row. */
   private shown: readonly string[] = []
   private open = true
 
@@ -25,12 +25,15 @@ export class Screen {
     this.out.write(ENTER)
     this.forget = [
       this.out.onResize(() => this.paintAnew(WIPE)),
-      // The shell that takes over meanwhile needs the terminal as it was.
+      // On Ctrl-Z, restore the normal screen for the shell.
       context.onHalt?.((isHalted) => (isHalted ? this.out.write(LEAVE) : this.paintAnew(ENTER))),
     ]
   }
 
-  /** Shows another picture. @param draw is called again whenever the size of the terminal changes */
+  /**
+   * Replaces the content.
+   * @param draw called again whenever the terminal is resized
+   */
   show(draw: (columns: number, rows: number) => readonly string[]): void {
     this.draw = draw
     this.repaint()
@@ -54,7 +57,7 @@ export class Screen {
     this.out.write(LEAVE)
   }
 
-  /** @param begin empties the terminal */
+  /** @param begin an escape sequence that clears the terminal */
   private paintAnew(begin: string): void {
     if (!this.open) return
     this.out.write(begin)
@@ -63,7 +66,7 @@ export class Screen {
   }
 }
 
-/** What to write to a terminal that shows `before`, so that it shows `after`. */
+/** Returns the output that changes a terminal showing `before` to show `after`. */
 export function difference(
   before: readonly string[],
   after: readonly string[],
@@ -72,7 +75,7 @@ export function difference(
   let patch = ''
   for (let row = 0; row < Math.max(before.length, after.length); row++) {
     const line = after[row] ?? ''
-    // After a full line the cursor stays on its last character, which would be erased.
+    // After a full-width line the cursor stays on its last character, which clearing would erase.
     const rest = visibleLength(line) < columns ? CLEAR_REST : ''
     if (line !== (before[row] ?? '')) patch += `\u001b[${row + 1};1H${line}${rest}`
   }

@@ -1,9 +1,9 @@
 /**
- * What the barriers of a movement wait for: which members act on which record, and which have
- * finished copying.
+ * Collects the acknowledgements that the barriers of a range movement wait for: which epoch each
+ * member has applied, and which members have finished streaming.
  *
- * The members that a movement affects get a new record directly, and acknowledge it directly to the
- * next proposers: through gossip a barrier among a thousand nodes would wait for seconds.
+ * Members affected by a movement receive each new ring record directly, and acknowledge it directly
+ * to the next proposers. With gossip alone, a barrier among a thousand nodes would take seconds.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Peers } from '../peers.js'
@@ -16,17 +16,19 @@ import type { EncodedRecord } from '../record/record-bytes.js'
 import { BYTES_MAX } from '../record/fields.js'
 import { type Move, type RecordMember, type RingRecord, votersOf } from '../record/record.js'
 
-/** What this node itself has acknowledged: gossip brings only what others say. */
+/** The local node's acknowledgements. Those of other nodes come from `Peers`. */
 export interface Own {
   readonly hostId: HostId
   readonly clusterId: RecordDigest
-  /** The epoch that this node acts on, and the store beside it too. */
+  /** The latest epoch that both this node and its store have applied. */
   readonly epoch: number
-  /** The movements whose rows are all on the disk here, by id. */
+  /** IDs of the movements whose rows this node has fully streamed to disk. */
   readonly copied: readonly string[]
 }
 
-/** The acknowledgements that the barriers of a record, of its movements and its locks, wait for. */
+/**
+ * Returns the acknowledgements received so far for the record's range movements and lock handover.
+ */
 export function acksFor(
   record: RingRecord,
   peers: Peers,
@@ -54,10 +56,11 @@ export function acksFor(
 }
 
 /**
- * As `acksFor`, but where a proposal has no room for all of them beside the record, only those of some movements. So
- * the others, and every request, go on beside one that cannot end.
+ * Like `acksFor`, but respects the size limit of a proposal. If not all acknowledgements fit next
+ * to the record, those of some movements are omitted, so that an oversized movement blocks neither
+ * other movements nor change requests.
  *
- * @returns also the movements that have to stay as they are
+ * @returns the acknowledgements, and in `without` the omitted movements, which must not advance
  */
 export function acksWithin(
   { record, bytes }: EncodedRecord,
@@ -77,8 +80,8 @@ export function acksWithin(
 }
 
 /**
- * The latest epoch that a member is known to have stored and to act on; 0 if none is known. A
- * member whose store is another process counts once that store acts on the epoch too.
+ * Returns the latest epoch that a member is known to have persisted and applied, or 0 if unknown.
+ * If the member has an external store, the store must have applied the epoch too.
  */
 export function appliedBy(hostId: HostId, peers: Peers, own: Own): number {
   if (hostId === own.hostId) return own.epoch
@@ -90,28 +93,31 @@ function copiedBy(hostId: HostId, peers: Peers, own: Own): readonly string[] {
   return hostId === own.hostId ? own.copied : (peers.get(hostId)?.copied ?? [])
 }
 
-/** Next proposers that get acknowledgements directly: the first may be down, or lack the record. */
+/**
+ * How many of the next proposers receive acknowledgements directly. More than one, because the
+ * first may be down or lack the record.
+ */
 const PROPOSERS_TOLD = 3
 /**
- * Nodes waiting to copy that get acknowledgements directly. This bounds the messages of each
- * member; the other nodes learn the same by gossip.
+ * How many streaming targets receive acknowledgements directly. This bounds the messages that each
+ * member sends; the remaining targets rely on gossip.
  */
 const TARGETS_TOLD = 8
 
 /**
- * Whether a member has to hear of a record directly, and to acknowledge it: while ranges or locks
- * move, these are the voters and the members that take part in a movement.
+ * Whether a member must receive the record directly and acknowledge it. While ranges or locks are
+ * moving, this holds for the voters and for the members involved in a movement.
  */
 export function isConcerned(record: RingRecord, hostId: HostId): boolean {
   return isMoving(record) && concernedBy(record).has(hostId)
 }
 
-/** Whether ranges or locks move under a record, so that members have to acknowledge it. */
+/** Whether the record has a range movement or lock handover in progress. */
 export function isMoving(record: RingRecord): boolean {
   return record.moves.length > 0 || handoverOf(record) !== undefined
 }
 
-/** All members, beginning with those that `isConcerned` names while something moves. */
+/** Returns all members, with the voters and the members involved in a movement first. */
 export function byConcern(record: RingRecord): readonly RecordMember[] {
   const first = concernedBy(record)
   return [
@@ -121,8 +127,8 @@ export function byConcern(record: RingRecord): readonly RecordMember[] {
 }
 
 /**
- * The members that wait to hear that another one acts on the record: the next proposers, and the
- * nodes that copy once the first barrier has passed.
+ * Returns the members that wait for acknowledgements of the record: the next proposers, and the
+ * targets that start streaming once the first barrier has passed.
  */
 export function awaiting(sealed: EncodedRecord, peers: Peers): ReadonlySet<HostId> {
   const { record } = sealed
@@ -131,7 +137,7 @@ export function awaiting(sealed: EncodedRecord, peers: Peers): ReadonlySet<HostI
   return new Set([...nextProposers(sealed, peers), ...targets.slice(0, TARGETS_TOLD)])
 }
 
-/** The first PROPOSERS_TOLD voters that are up, in the order in which they propose. */
+/** Returns the first `PROPOSERS_TOLD` voters that are up, in proposer order. */
 function nextProposers({ record, digest }: EncodedRecord, peers: Peers): HostId[] {
   const there = votersOf(record).filter(({ hostId }) => peers.isPresent(hostId))
   const first = inOrder(there, digest).slice(0, PROPOSERS_TOLD)

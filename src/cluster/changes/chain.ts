@@ -1,12 +1,12 @@
 /**
- * The chain of ring records on one node: a replicated log whose next entry is decided by the voters
- * that the current entry names. There is no leader. Each epoch is one instance of Paxos, and voters take
- * turns to propose.
+ * Ring consensus on one node. The ring records form a replicated log without a leader: each epoch
+ * is one instance of Paxos among the voters named in the previous record, and the voters take turns
+ * to propose.
  *
- * `log.ts` keeps the current record and earlier ones, `learner.ts` fetches chosen records, and
- * `founding.ts` makes the first one. `proposals.ts` proposes the next record and judges proposals,
- * `requests.ts` has the changes that are asked for, `copies.ts` the rows that a change moves. This file
- * calls them in order: for each message, for each write of the disk, and at each deadline.
+ * `log.ts` stores the current and earlier records, `learner.ts` fetches chosen records, and
+ * `founding.ts` bootstraps the first record. `proposals.ts` builds and validates proposals,
+ * `requests.ts` tracks change requests, and `copies.ts` drives streaming and cleanup. This file
+ * dispatches messages, completed disk writes and timer deadlines to those components.
  */
 import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -41,33 +41,36 @@ interface ChainOptions {
   readonly self: HostId
   readonly settings: RingSettings
   readonly gossipPeriod: Millis
-  /** How many nodes found the cluster together; 0 when this one only joins. */
+  /** How many nodes bootstrap the cluster together; 0 if this node only joins. */
   readonly expect: number
-  /** Whether no data is kept beside this node, so that nothing is ever copied. */
+  /** Whether this node has no data plane, and therefore never streams rows. */
   readonly empty: boolean
-  /** Name or id of the dead member whose place this node takes; '' for a place of its own. */
+  /** Name or host ID of the dead member that this node replaces; '' for an ordinary join. */
   readonly replaces: string
-  /** The highest feature level that this program understands. */
+  /** The highest feature level that this version supports. */
   readonly features: number
-  /** How long the locks of this node outlive it, at most. */
+  /** The longest time for which this node's locks stay held after it dies. */
   readonly lockTtl: Millis
   readonly restored: RestoredRing
-  /** Members of an earlier run that gossip no longer expects, and so no longer keeps on disk. */
+  /** Members from a previous run that gossip has stopped waiting for and no longer persists. */
   readonly discarded?: readonly HostId[]
   readonly clusterIdentity?: RingHearsay
-  /** Shared with `Peers`, which enters what members say by gossip. */
+  /** Shared with `Peers`, which adds the vote counts that members publish by gossip. */
   readonly memory: VoteMemory
   readonly random: Random
 }
 
-/** How long all founders must have been present, in gossip rounds times `quietRounds`. */
+/**
+ * All bootstrap nodes must be up for this many times `quietRounds` gossip rounds before the
+ * bootstrap starts.
+ */
 const FOUNDING_QUIET = 3
-/** Members to which a proposer sends a new record itself; the others hear of it by gossip. */
+/** How many members a proposer sends a newly chosen record to. The rest learn of it by gossip. */
 const TOLD_MAX = 128
-/** Messages that came too early; further ones are dropped, and their senders try again. */
+/** Limit on deferred Paxos messages. Further messages are dropped, and their senders retry. */
 const EARLY_MAX = 64
 
-/** A message of a ballot that this node cannot answer yet. */
+/** A Paxos message that this node cannot handle yet. */
 interface Early {
   readonly message: ChainMessage
   readonly from: Address
@@ -87,27 +90,38 @@ export class Chain {
   readonly voter: RingVoter
   readonly proposals: Proposals
   private readonly proposer: Proposer
-  /** What other voters were seen to have stored: a voter that comes back with less has an old disk. */
+  /**
+   * The highest vote counts seen from other voters. A voter that restarts with a lower count has a
+   * stale disk.
+   */
   private readonly memory: VoteMemory
 
-  /** The changes that are asked for and have not ended. */
+  /** The pending change requests. */
   readonly requests: Requests
-  /** What this node asks for by itself. */
+  /** The rules by which this node requests changes automatically. */
   private readonly rules: Rules
 
-  /** The rows that movements bring to this node, and leave behind. */
+  /** Streaming of the ranges that this node gains, and cleanup of those that it loses. */
   readonly copies: MovedRows
 
-  /** The latest message of each sender that came before its epoch or its plan; at most EARLY_MAX. */
+  /**
+   * The latest Paxos message per sender that arrived before this node reached its epoch or finished
+   * the stale-disk check. Bounded by `EARLY_MAX`.
+   */
   private readonly early = new Map<HostId, Early>()
-  /** Whether this node learnt first that the next record is chosen, and so has to tell the others. */
+  /**
+   * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
+   */
   private tellsAll = false
-  /** The last ring fact of this node, as text. */
+  /** Identifies the ring state last published by gossip, to avoid publishing it again. */
   private published = ''
-  /** Whether something changed since `work` last looked for what is to be done. */
+  /** Whether any state has changed since `work` last ran. */
   private dirty = true
   private seenRevision = -1
-  /** What `keepEphemeral` went by last: it looks at every member, and is called for all news of any. */
+  /**
+   * The inputs of the last `keepEphemeral` call. Lets it skip its scan of all members, which would
+   * otherwise run on every gossip update.
+   */
   private kept: { readonly members: unknown; readonly revision: number } | undefined
   private readonly presumedDown: PresumedDownStore
   private running = false
@@ -131,7 +145,7 @@ export class Chain {
     const requests = (this.requests = new Requests(self, common, restored.intents))
     const voter = (this.voter = new RingVoter(self, common, patience, restored))
     const proposer = (this.proposer = new Proposer(self, outbox))
-    // A ballot of an earlier life must not be used again for another value.
+    // A ballot from before the restart must not be reused for a different value.
     if (restored.vote.promised !== null) proposer.saw(restored.vote.promised)
     this.memory = options.memory
     const retry = random.fork('retry')
@@ -161,12 +175,12 @@ export class Chain {
     this.copies = new MovedRows(copying, outbox, peers)
   }
 
-  /** The record that this node acts on. */
+  /** The latest persisted record, which is the one in effect on this node. */
   get current(): EncodedRecord | undefined {
     return this.log.current
   }
 
-  /** The head of every message of this node. */
+  /** The header for every outgoing message. */
   get head(): ChainHead {
     const { clusterId, epoch, digest } = this.log
     return { sender: this.self, clusterId, epoch, digest, ballots: this.voter.ballots }
@@ -176,7 +190,10 @@ export class Chain {
     return this.outbox.refuses(ringKeys.vote)
   }
 
-  /** Whether the disk is no old copy, and has the records that this node missed while it was away. */
+  /**
+   * Whether the local disk is confirmed not to be stale, and this node has fetched the records that
+   * it missed while down.
+   */
   get trusted(): boolean {
     return this.voter.hasCaughtUp && this.voter.votes
   }
@@ -187,8 +204,9 @@ export class Chain {
   }
 
   /**
-   * Whether this node is taking the place of a member, or may be about to, and does not vote for it
-   * yet. Until it does, stopping another node can cost the ring or the locks their quorum.
+   * Whether this node is replacing a member, or may be about to, and has not taken over that
+   * member's votes yet. Until then, stopping another node can cost the ring or the locks their
+   * quorum.
    */
   get isTakingOver(): boolean {
     const record = this.current?.record
@@ -200,29 +218,36 @@ export class Chain {
     return isNewLockVoter && before.some((hostId) => bannedIn(record, hostId)?.as === 'replaced')
   }
 
-  /** Whether this node, which keeps nothing, had better begin anew: its ring has ended for good, or never begins. */
+  /**
+   * Whether this ephemeral node should start over, because its ring is permanently lost or can
+   * never be bootstrapped.
+   */
   isForsaken(now: Millis): boolean {
     return this.current === undefined ? this.founding.isForsaken(now) : this.rules.isForsaken
   }
 
-  // What the node and its operator say.
+  // Commands from the node and its operator.
 
-  /** Called once gossip has started: before that no message can be sent. */
+  /** Must be called after gossip has started, since no message can be sent before that. */
   start(): void {
     this.running = true
     const { expect, features } = this
-    // Published also by a node that only joins: an operator may let all present nodes found a ring.
+    // A join-only node publishes this too, because an operator may force a bootstrap with all nodes
+    // that are up.
     if (this.current === undefined)
       this.outbox.publish(FOUND_FACT, foundBytes({ expect, features }))
   }
 
-  /** An operator lets the present nodes found a ring. @returns why they cannot */
+  /**
+   * Bootstraps a ring from the nodes that are up, on an operator's command.
+   * @returns the reason if that is not possible
+   */
   found(): Refusal | undefined {
     this.dirty = true
     return this.founding.found()
   }
 
-  /** An operator asks for a change, or cancels one: see `Requests.request`. */
+  /** Submits an operator's request for a change or a cancellation. See `Requests.request`. */
   intend(wish: RingChange, time: number, now: Millis): Requested {
     if (this.current === undefined) return { why: 'this node has not joined a ring yet' }
     const requested = this.requests.request(wish, this.current, time, now)
@@ -235,28 +260,34 @@ export class Chain {
     return this.requests.withdraw(id)
   }
 
-  /** This node has durable copies of all it gains. @param move its id, or `locks@SINCE` for the locks */
+  /**
+   * Reports that all data this node gains from a movement is durable.
+   * @param move the movement's ID, or `locks@SINCE` for a lock handover
+   */
   acknowledge(move: string): void {
     this.copies.acknowledge(move)
     this.dirty = true
   }
 
-  /** The store beside this node names the epoch by which it serves. @returns why that is refused */
+  /**
+   * Records the epoch that the external store has applied.
+   * @returns the reason if the report is rejected
+   */
   served(epoch: number | null): string | undefined {
     this.dirty = true
-    // An old copy of the disk has forgotten the epoch that the store served by before.
+    // A stale disk may have lost a later epoch that the store reported before.
     if (!this.trusted) return 'this node has not yet confirmed that its disk is not stale'
     return this.copies.serve(epoch, this.log.epoch)
   }
 
-  /** The node `by` was seen to hold this epoch, other than by a message of the chain. */
+  /** Records that node `by` has reached `epoch`, as seen outside the ring's own messages. */
   heard(epoch: number, by: HostId, now: Millis): void {
     if (this.current === undefined) return
     this.learner.heard(epoch, by, now)
     this.dirty = true
   }
 
-  // What other nodes say.
+  // Messages from other nodes.
 
   receive(message: ChainMessage, from: Address, now: Millis): void {
     const { head, body } = message
@@ -321,7 +352,10 @@ export class Chain {
     this.outbox.say(to, { kind: 'records', records }, from)
   }
 
-  /** A message of a ballot. Both nodes must hold the same record: the one behind gets the later ones. */
+  /**
+   * Handles a Paxos message. Sender and receiver must have the same current record; if one is
+   * behind, it catches up first.
+   */
   private ballot(message: ChainMessage, from: Address, now: Millis): void {
     const { head, body } = message
     const { current } = this
@@ -346,8 +380,9 @@ export class Chain {
   }
 
   /**
-   * A promise without an accepted record that no program can read. Earlier programs could choose such a record, and
-   * every ballot would choose it again. No node can have acted on it, so another may take its place.
+   * Removes the accepted value from a promise if no version can decode it. Older versions could
+   * choose such a record, and every later ballot would have to choose it again. No node can have
+   * applied it, so it is safe to propose another record.
    */
   private readable(body: ChainBody): ChainBody {
     if (body.kind !== 'promise' || body.accepted === null) return body
@@ -373,7 +408,8 @@ export class Chain {
       inputs === null ? undefined : this.proposals.objection(current, value, inputs, now)
     if (reason !== undefined) return this.outbox.say(from, { kind: 'refused', ballot, reason })
     this.voter.accept(from, ballot, epoch, value)
-    // An accepted value must be decided: if the proposer fails, this node begins a ballot for that.
+    // An accepted value must eventually be decided. If its proposer fails, this node starts a
+    // ballot for it.
     this.dirty ||= inputs === null
   }
 
@@ -389,7 +425,7 @@ export class Chain {
     for (const { message, from } of early) this.hear(message, from, now)
   }
 
-  /** A ballot of this node has ended. */
+  /** Handles the end of a ballot that this node proposed. */
   private decided(outcome: BallotOutcome, now: Millis): void {
     if (outcome.kind === 'lost')
       return this.proposals.lost(outcome.reason, this.log.epoch, now, outcome.isOpposed)
@@ -400,23 +436,26 @@ export class Chain {
     this.proposals.lost(TOO_OLD, this.log.epoch, now)
   }
 
-  /** Takes a record that was chosen by answers to this node: no other node knows of that yet. */
+  /**
+   * Adopts a record that this node saw chosen. No other node knows that yet, so it is broadcast
+   * once persisted.
+   */
   private chosen(record: EncodedRecord): void {
     this.tellsAll = true
     this.learner.take([record], this.self)
   }
 
-  // What the disk says.
+  // Results of disk writes.
 
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
     const { votes } = this.voter
     const written = this.outbox.stored(ticket, ok, now)
     if (written !== undefined) this.written(written, now)
-    // A node whose disk fails tells the others that it does not vote, and repeats the write later.
+    // After a failed write, the node must publish that it is not voting, and retry the write later.
     this.dirty ||= !ok || votes !== this.voter.votes
   }
 
-  /** A write of this chain is on the disk: whoever asked for it goes on. */
+  /** Passes a completed disk write to the component that issued it. */
   private written({ key, upTo, isLatest }: Written, now: Millis): void {
     if (key === ringKeys.vote) return this.voter.stored(upTo, this.log.epoch + 1)
     if (key === ringKeys.pledge) return this.founding.stored(upTo)
@@ -439,7 +478,7 @@ export class Chain {
     this.dirty = true
   }
 
-  /** Records are on the disk: from now on this node acts on them. */
+  /** Applies the records that have just become durable. */
   private applied(now: Millis): void {
     let before = this.current?.record.config ?? []
     const records = this.log.stored()
@@ -474,7 +513,10 @@ export class Chain {
     this.hearEarly(now)
   }
 
-  /** @param news the records that this node acts on since now, one of which may have ended its own leave */
+  /**
+   * Passes the record's bans to gossip, and emits an event if this node was just decommissioned.
+   * @param news the records that were just applied
+   */
   private ban(news: readonly EncodedRecord[], { banned }: RingRecord): void {
     for (const { hostId, as } of banned)
       if (as !== 'left') this.outbox.ban(hostId, as === 'replaced' ? as : 'removed')
@@ -483,7 +525,10 @@ export class Chain {
       this.outbox.event({ kind: 'ring.decommissioned', epoch: left.epoch })
   }
 
-  /** Sends a record that this node saw chosen to the others; gossip reaches the rest. */
+  /**
+   * Broadcasts the record if this node saw it chosen. Members beyond the recipient limit learn of
+   * it by gossip.
+   */
   private spread({ record, bytes }: EncodedRecord): void {
     if (!this.tellsAll) return
     this.tellsAll = false
@@ -494,13 +539,15 @@ export class Chain {
   }
 
   /**
-   * Sends this node's acknowledgements to the next proposers, since gossip would take longer. `Peers` takes them
-   * there, and `work` looks whether a movement can go on.
+   * Sends this node's acknowledgements directly to the members that wait for them, which is faster
+   * than gossip. The receivers store them in `Peers` and check on their next tick whether a
+   * movement can advance.
    */
   private report(): void {
     const { current } = this
     if (current === undefined || !isConcerned(current.record, this.self)) return
-    // The message also means that the store beside this node serves by the record.
+    // The acknowledgement covers this node's store too, so wait until the store has applied the
+    // record.
     const { epoch, copied } = this.copies.own(this.log)
     if (epoch < current.record.epoch) return
     const generation = this.peers.identity(this.self)?.generation ?? 0
@@ -509,7 +556,7 @@ export class Chain {
       if (hostId !== this.self) this.outbox.say(hostId, body)
   }
 
-  // What is due.
+  // Timer-driven work.
 
   work(now: Millis): void {
     if (!this.running || now < this.wakeAt) return
@@ -529,7 +576,8 @@ export class Chain {
     this.founding.work(now)
     const { ownPledge } = this.founding
     if (ownPledge === null) return this.learner.search(now)
-    // A founder takes only the record that it pledged, from any node that has it.
+    // A node that has voted for a first record accepts only that ring, but from any node that has
+    // it.
     for (const { hostId, ring } of this.peers.all())
       if (ring?.clusterId === ownPledge.digest) this.learner.heard(ring.epoch, hostId, now)
     this.learner.catchUp(now)
@@ -538,29 +586,30 @@ export class Chain {
   private workInRing(current: EncodedRecord, now: Millis): void {
     const { record } = current
     const { learner, log, peers, proposals, voter } = this
-    // Is the log whole, and the disk the last that this node wrote?
+    // Fetch missing records, and check that the local disk is not stale.
     for (const { hostId, ring } of peers.news())
       if (ring?.clusterId === log.clusterId) learner.heard(ring.epoch, hostId, now)
     learner.catchUp(now)
     learner.recall(now)
     voter.check(current, now)
-    // What do the movements of the record want of this node?
+    // Start any streaming that the record's movements require of this node.
     const own = this.copies.own(log)
     this.copies.ask(record, own)
     const outcome = this.proposer.expire(now)
     if (outcome !== undefined) this.decided(outcome, now)
-    // What does it want itself?
+    // Update the change requests, including this node's automatic ones.
     const { blocked } = proposals
     this.updateRequests(current, now)
     this.memory.work(record, now)
     this.keepEphemeral(record)
     this.presumedDown.persist(now)
-    // What may be deleted, and what may be proposed?
+    // Clean up obsolete ranges, and propose the next record.
     const votes = voter.votes && voter.isChecked
     this.copies.drop(record, own, votes && !learner.isBehind, now)
     if (learner.isCatchingUp || log.isWriting) proposals.pause()
     else proposals.work(current, own, votes, now)
-    // Requests depend on what is blocked, and the other way round. A new request makes this run again.
+    // Requests depend on which changes are blocked, and vice versa. A new request triggers another
+    // tick.
     if (blocked.length + proposals.blocked.length > 0) this.updateRequests(current, now)
   }
 
@@ -583,14 +632,17 @@ export class Chain {
     }
   }
 
-  /** See `Rules.audit`. While work is due, the rules are about to run anyway. */
+  /** See `Rules.audit`. Skipped while a tick is due, because the rules are about to run anyway. */
   auditRules(now: Millis): string | undefined {
     const { current } = this
     if (current === undefined || !this.running || this.wakeAt <= now) return undefined
     return this.rules.audit(this.buildSight(current, now))
   }
 
-  /** Notes who keeps nothing. Else a dead one would stay a voter for good once gossip has forgotten it. */
+  /**
+   * Persists which members are ephemeral. Otherwise a dead ephemeral member would remain a voter
+   * forever once gossip has forgotten it.
+   */
   private keepEphemeral({ members }: RingRecord): void {
     const { peers, kept } = this
     if (kept?.members === members && kept.revision === peers.ephemeralRevision) return
@@ -601,7 +653,10 @@ export class Chain {
     this.outbox.persist(ringKeys.ephemeral, hostIdsBytes(hostIds))
   }
 
-  /** Says by gossip which record this node holds, and which intents it knows. */
+  /**
+   * Publishes by gossip this node's current record, voting status and a hash of the requests that
+   * it knows.
+   */
   private publish(now: Millis): void {
     const { current, clusterId, epoch, digest } = this.log
     if (current === undefined) return
@@ -615,7 +670,7 @@ export class Chain {
     this.outbox.publish(RING_FACT, ringFactBytes(fact))
   }
 
-  // When this node has to look again.
+  // The time of the next tick.
 
   get wakeAt(): Millis {
     if (!this.running) return NEVER
@@ -633,7 +688,7 @@ export class Chain {
   }
 }
 
-/** Whether a message gives no new work: it is answered at once, or needs no answer. */
+/** Whether a message needs no follow-up tick, because it is handled completely on receipt. */
 function isPassing({ kind }: ChainBody): boolean {
   const asking = kind === 'ask' || kind === 'recall' || kind === 'holds'
   return asking || kind === 'prepare' || kind === 'accept' || kind === 'promise'

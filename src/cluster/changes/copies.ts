@@ -1,18 +1,19 @@
 /**
- * The rows that movements bring to this node, and those that they leave behind. The data plane beside the node copies
- * and deletes them; this file says what, and when.
+ * Decides which ranges this node streams in and which it deletes after a range movement, and when.
+ * The data plane does the actual streaming and deleting.
  *
- * A copy begins after the first barrier. Once all rows of a movement are on the disk here, the others are told.
+ * Streaming starts after the first barrier. Once all rows of a movement are on the local disk, the
+ * node acknowledges the movement.
  *
- * A store in another process judges requests by a record of its own. Until it acts on the newest one it takes writes by
- * the old ring, so barriers count the node only up to the epoch of its store. That epoch is on the disk, for the store
- * may go on while this process restarts.
+ * An external store validates requests against its own ring record, and accepts writes by the old
+ * ring until it applies the new record. Barriers therefore count a node only up to the epoch of its
+ * store. That epoch is persisted, because the store may keep running while the agent restarts.
  *
- * Rows of ranges that the node has given away may be deleted, as `nodetool cleanup` does in Cassandra, once
- * - the newest record gives the range to others, and no movement is under way in it;
- * - all new owners act on that record;
- * - a majority of the voters is up, for a node cut off from them may have missed a newer record;
- * - the grace period `dropGrace` has passed since.
+ * Ranges that the node no longer owns may be deleted, like `nodetool cleanup` in Cassandra, once
+ * - the latest record assigns them to other nodes and has no movement in progress;
+ * - all new owners have applied that record;
+ * - a majority of the voters is up, since a partitioned node may have missed a newer record;
+ * - the grace period `dropGrace` has passed since then.
  */
 import { grouped } from '../../base/grouped.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -49,22 +50,28 @@ import { appliedBy, type Own } from './acks.js'
 
 interface CopiesOptions {
   readonly self: HostId
-  /** Whether no data plane runs beside this node: then there is nothing to copy, and nothing to delete. */
+  /** Whether this node has no data plane, and so has nothing to stream or delete. */
   readonly empty: boolean
-  /** How long the rows that this node gave away are kept. */
+  /** How long rows are retained after this node has stopped owning them. */
   readonly grace: Millis
   readonly restored: { readonly copied: readonly string[]; readonly served: number | null }
 }
 
-/** What may be deleted under one epoch, once all is confirmed. */
+/**
+ * The ranges to delete at one epoch, once the new owners have confirmed and the grace period is
+ * over.
+ */
 interface Due {
   readonly drop: Droppable
-  /** When the grace period ends; NEVER until all new owners have confirmed these ranges once. */
+  /**
+   * When the grace period ends; NEVER until all new owners have confirmed these ranges for the
+   * first time.
+   */
   readonly at: Millis
   readonly isConfirmed: boolean
 }
 
-/** What the cleanup waits for last, in the words of status and doctor. */
+/** The last thing that a cleanup waits for, as shown by `status` and `doctor`. */
 const GRACE = 'the grace period (cleanupDelay)'
 
 export class MovedRows {
@@ -74,16 +81,21 @@ export class MovedRows {
   private readonly outbox: RingOutbox
   private readonly peers: Peers
 
-  /** The copies asked of the data plane since this process started, by movement; bounded by those of the record. */
+  /**
+   * Streams requested from the data plane since this process started, by movement ID. Bounded by
+   * the record's movements.
+   */
   private readonly asked = new Map<string, PendingCopy>()
-  /** Movements whose rows are all on the disk here; bounded likewise. */
+  /** IDs of the movements that this node has fully streamed. Bounded by the record's movements. */
   private readonly done: StoredFact<readonly string[]>
-  /** The epoch that the store reported last; null: none, so the epoch of the node alone counts. */
+  /** The epoch that the store last reported. If null, barriers use the node's epoch alone. */
   private readonly served: StoredFact<number | null>
   private due: Due | undefined
-  /** What the data plane was told last that it may delete. */
+  /** The ranges that the data plane was last allowed to delete. */
   private droppable: Droppable | undefined
-  /** What stands in the way of deleting, in words; null: nothing does, or there is nothing to delete. */
+  /**
+   * Describes what the cleanup is waiting for; null if it is not waiting or has nothing to delete.
+   */
   dropWaits: string | null = null
 
   constructor({ self, empty, grace, restored }: CopiesOptions, outbox: RingOutbox, peers: Peers) {
@@ -105,28 +117,31 @@ export class MovedRows {
     return this.due?.isConfirmed === true ? this.due.at : NEVER
   }
 
-  /** The last report of the data plane is on the disk. */
+  /** Called when the streamed movements or the store's epoch have been persisted under `key`. */
   stored(key: string): void {
     if (key === ringKeys.copied) return this.done.stored()
     this.served.stored()
     this.sayServed()
   }
 
-  /** What this node acknowledges of a record, as far as the disk has it: the epoch is that of node and store. */
+  /**
+   * Returns what this node can durably acknowledge. The epoch is the lower of the node's and the
+   * store's.
+   */
   own({ clusterId, epoch }: Pick<Own, 'clusterId' | 'epoch'>): Own {
     const { told, value } = this.served
     const applied = Math.min(epoch, told ?? value ?? epoch)
     return { hostId: this.self, clusterId, epoch: applied, copied: this.done.told }
   }
 
-  // What has to be copied to this node.
+  // Streaming to this node.
 
-  /** The copies that were asked of the data plane and are not acknowledged yet. */
+  /** The streams that were requested from the data plane and are not complete yet. */
   get pending(): readonly PendingCopy[] {
     return [...this.asked.values()].filter(({ move }) => !this.done.value.includes(move))
   }
 
-  /** Asks the data plane for the copies that may begin under this record. */
+  /** Requests from the data plane every stream that may start under this record. */
   ask(record: RingRecord, own: Own): void {
     for (const move of record.moves) {
       if (this.asked.has(move.id) || this.done.value.includes(move.id)) continue
@@ -140,8 +155,9 @@ export class MovedRows {
   }
 
   /**
-   * The first barrier: a majority of the old replicas acts on the epoch of the movement. From then on the fence refuses
-   * writes that go to the old replicas alone, so a write that comes too late for the copy reaches the new ones directly.
+   * The first barrier: a majority of the old replicas must have applied the movement's epoch. From
+   * then on the epoch fence rejects writes addressed only to the old replicas, so any write that
+   * the stream misses reaches the new replicas directly.
    */
   private mayCopy(record: RingRecord, move: Move, own: Own): boolean {
     if (move.stage !== 'prepare') return false
@@ -149,7 +165,7 @@ export class MovedRows {
     if (!targets.includes(this.self)) return false
     return olds.every((group) => {
       const held = move.loseData ? survivors(group, move) : group
-      // All old replicas are given up: there is nothing to copy, and nobody to wait for.
+      // All old replicas are being removed with data loss, so there is no source to wait for.
       if (held.length === 0) return true
       const ready = held.filter((hostId) => appliedBy(hostId, this.peers, own) >= move.since)
       return ready.length >= majority(held.length)
@@ -157,22 +173,19 @@ export class MovedRows {
   }
 
   /**
-   * Whether a data plane runs beside any node that takes part in the movement. A node without one must then not
-   * acknowledge the movement, for it would stand for rows that it does not have.
+   * Whether any node involved in the movement has a data plane. If so, a node without one must not
+   * acknowledge the movement, since it would become a replica of rows that it does not have.
    */
   private isKept(record: RingRecord, move: Move): boolean {
     return footprintOf(record, move).parties.some((hostId) => this.peers.keeps(hostId) !== '')
   }
 
-  /** All that this node gains by a movement, or by a handover of the locks, is on its disk. */
+  /** Records that all data this node gains from a movement or lock handover is on its disk. */
   acknowledge(move: string): void {
     if (!this.done.value.includes(move)) this.keep([...this.done.value, move])
   }
 
-  /**
-   * A new record is here. Movements that are over are forgotten, and copies of dropped keyspaces are no longer
-   * waited for.
-   */
+  /** Forgets movements that have ended, and stops waiting for streams of dropped keyspaces. */
   settle(record: RingRecord): void {
     const moves = record.moves.map(({ id }) => id)
     const ids = new Set([...moves, handoverOf(record), oldLocksOf(record)])
@@ -192,19 +205,19 @@ export class MovedRows {
     this.done.keep(done, bytesOfCopied(done))
   }
 
-  // By which epoch the store serves.
+  // The store's epoch.
 
-  /** The epoch that the store reported, once that is on the disk; null: none. */
+  /** The persisted epoch that the store reported, or null if there is none. */
   get servedEpoch(): number | null {
     return this.served.value === null ? null : this.served.told
   }
 
   /**
-   * The store reports its epoch.
+   * Records the epoch that the store has applied.
    *
-   * @param epoch null: the store reports none any more
+   * @param epoch null if the store stops reporting epochs
    * @param held the epoch of this node's record
-   * @returns why the report is refused; undefined: it is taken
+   * @returns the reason if the report is rejected
    */
   serve(epoch: number | null, held: number): string | undefined {
     const { value, told } = this.served
@@ -216,7 +229,7 @@ export class MovedRows {
       if (value === told) this.sayServed()
       return undefined
     }
-    // The first report is published before the disk has it: it can only delay barriers, never pass one.
+    // The first report is safe to publish before it is durable, because it can only delay barriers.
     if (value === null && told === null) this.outbox.publish(SERVED_FACT, bytesOfServed(epoch))
     this.served.keep(epoch, bytesOfServed(epoch))
     return undefined
@@ -226,23 +239,27 @@ export class MovedRows {
     this.outbox.event({ kind: 'ring.served', epoch: this.served.value })
   }
 
-  // What this node may delete.
+  // Cleanup of obsolete ranges.
 
-  /** What the data plane may delete under this record; undefined if it has not been told yet. */
+  /**
+   * Returns what the data plane may delete under this record, or undefined if cleanup has not been
+   * allowed yet.
+   */
   droppableUnder(record: RingRecord | undefined): Droppable | undefined {
     return this.droppable?.epoch === record?.epoch ? this.droppable : undefined
   }
 
   /**
-   * Tells the data plane what it may delete, once that is safe.
+   * Allows the data plane to delete obsolete ranges, once that is safe.
    *
-   * @param sure the record is known to be the newest, and the disk to be no old copy
+   * @param sure whether the record is known to be the latest and the disk not to be stale
    */
   drop(record: RingRecord, own: Own, sure: boolean, now: Millis): void {
     const { epoch } = record
     if (this.empty || this.droppable?.epoch === epoch) return
     const held = this.due
-    // A node is unsure for a moment whenever others have the next record first.
+    // A node is briefly behind whenever another node gets the next record first. That must not
+    // reset the grace period.
     const isPaused = held !== undefined && !sure && record.moves.length === 0
     this.due = isPaused ? { ...held, isConfirmed: false } : undefined
     this.dropWaits = this.obstacle(record, sure)
@@ -250,7 +267,8 @@ export class MovedRows {
     const drop = held?.drop.epoch === epoch ? held.drop : droppableIn(record, this.self)
     const unconfirmed = this.unconfirmed(record, drop.spares, own)
     const isConfirmed = unconfirmed === null
-    // Settings may change more often than the grace period lasts: it goes on over records that leave the same rows.
+    // Settings may change more often than the grace period lasts, so the deadline carries over to
+    // records with the same obsolete ranges.
     const begun = held !== undefined && isSameDrop(held.drop, drop) ? held.at : NEVER
     const at = isConfirmed ? Math.min(begun, now + this.grace) : begun
     if (!isConfirmed || at > now) {
@@ -262,14 +280,14 @@ export class MovedRows {
     this.outbox.event({ kind: 'ring.drop', ...this.droppable })
   }
 
-  /** What in the record itself stands in the way. */
+  /** Describes what in the local state or the record blocks the cleanup; null if nothing does. */
   private obstacle(record: RingRecord, sure: boolean): string | null {
     if (!sure) return 'this node to confirm that it has the latest record'
     if (record.moves.length > 0) return 'the range movements in progress'
     return memberOf(record, this.self)?.state === 'normal' ? null : 'this node to be a full member'
   }
 
-  /** Who has still to confirm the record; null: nobody. */
+  /** Describes the nodes whose confirmation the cleanup still needs; null if there are none. */
   private unconfirmed(record: RingRecord, spares: readonly Spare[], own: Own): string | null {
     const voters = votersOf(record).map(({ hostId }) => hostId)
     const there = voters.filter((id) => id === this.self || this.peers.isPresent(id))
@@ -300,8 +318,8 @@ function bytesOfServed(epoch: number | null): Uint8Array | null {
 }
 
 /**
- * The copies that a movement asks of one node: which ranges, and from which replica, or from how many if several copies
- * have to be merged.
+ * Returns the stream tasks of one node in a movement. Each task names a range and either one source
+ * replica or the quorums of replicas to merge.
  */
 export function tasksOf(record: RingRecord, move: Move, self: HostId): CopyTask[] {
   const isOwn = ({ target }: { readonly target: Member }): boolean => target.id === self
@@ -338,8 +356,8 @@ function transferTask(keyspace: RecordKeyspace, transfer: Transfer, move: Move):
 }
 
 /**
- * The copy for a node that keeps the range already but may have missed writes. Its own rows count as one of the merged
- * copies, so fewer others are needed.
+ * Creates the task for a node that already replicates the range but may have missed writes. The
+ * node counts as one of the merged replicas, so fewer sources are needed.
  */
 function refillTask(keyspace: RecordKeyspace, refill: Refill, move: Move): CopyTask {
   const { range, target, share } = refill
@@ -368,12 +386,18 @@ function addOverlapQuorum(task: CopyTask, olds: readonly Member[], move: Move): 
   return { ...task, quorums: [...task.quorums, { of: task.others, needed }] }
 }
 
-/** Whether a replica can still be copied: movements with `loseData` give up the nodes they remove. */
+/**
+ * Whether a replica can serve as a stream source. A movement with `loseData` never streams from the
+ * nodes that it removes.
+ */
 function isLeft({ id }: Member, move: Move): boolean {
   return !move.loseData || !move.nodes.includes(id)
 }
 
-/** A majority in each datacenter: LOCAL_QUORUM writes reached no more than that in one of them. */
+/**
+ * Requires a majority in each datacenter, because a LOCAL_QUORUM write may have reached only a
+ * majority of one datacenter.
+ */
 function quorumsOf(members: readonly Member[], replication: Replication): Quorum[] {
   const places = grouped(members, (member) => placeOf(member, replication).dc)
   return Array.from(places.values(), (group) => {
@@ -382,8 +406,8 @@ function quorumsOf(members: readonly Member[], replication: Replication): Quorum
 }
 
 /**
- * The ranges of which a member is no replica, in order of keyspace and range. Neighbours with the same owners are
- * joined to one.
+ * Returns the ranges that a member does not replicate, ordered by keyspace and range. Adjacent
+ * ranges with the same owners are merged.
  */
 export function sparesOf(record: RingRecord, self: HostId): Spare[] {
   return record.keyspaces.flatMap((keyspace) => {
@@ -413,26 +437,27 @@ function hasOwners({ owners }: Spare, others: readonly HostId[]): boolean {
   return owners.every((id) => others.includes(id))
 }
 
-// What a data plane in another process is told. A listener that connects anew gets the present state, and no history.
+// Notifications for an external data plane. A listener that reconnects receives the current state,
+// not the history.
 
 /**
- * How long until the data plane is told again what it may delete, if it has not done so: a deletion that failed needs
- * another try. The pause doubles from AGAIN up to RARELY.
+ * Delay before a data plane that has not finished its cleanup is reminded, so that failed deletions
+ * are retried. Doubles from `AGAIN` up to `RARELY`.
  */
 const AGAIN: Millis = 30_000
 const RARELY: Millis = 600_000
 
-/** The present state: what the data plane has still to copy, and what it may delete. */
+/** What the data plane still has to stream, and what it may delete. */
 interface Owed {
   readonly copies: readonly PendingCopy[]
   readonly drop: Droppable | null
-  /** The records that the node holds, the newest last. */
+  /** The node's ring records, oldest first. */
   readonly history: readonly EncodedRecord[]
 }
 
 /**
- * Why a copy is no longer wanted: this node has acknowledged it, or the movement ended as planned (done) or was called
- * off (cancelled).
+ * Why a stream is no longer needed: this node has acknowledged it, or its movement has completed
+ * ('done') or was cancelled.
  */
 type CopyEnd = 'acknowledged' | 'done' | 'cancelled'
 
@@ -442,20 +467,20 @@ export type MoveNews =
   | { readonly kind: 'over'; readonly move: string; readonly why: CopyEnd }
   | { readonly kind: 'drop'; readonly drop: Droppable }
 
-/** What one listener was told. */
+/** Tracks what one listener has been sent, and computes the notifications that it still needs. */
 export class ToldMoves {
-  /** By movement, how many ranges it was told to copy; bounded by the movements of the record. */
+  /** The number of stream tasks last sent, by movement ID. Bounded by the record's movements. */
   private copies: ReadonlyMap<string, number> = new Map<string, number>()
-  /** The epoch for which it was told last what it may delete. */
+  /** The epoch of the last cleanup notification. */
   private dropped = 0
-  /** When the listener is told the same again, unless it has deleted everything by then. */
+  /** When the cleanup notification is repeated, unless the listener has finished by then. */
   private againAt: Millis = 0
   private pause: Millis = AGAIN
 
   /**
-   * What has changed since the last call.
+   * Returns the changes since the previous call.
    *
-   * @param cleaned the last epoch under which the data plane has deleted all that it may
+   * @param cleaned the latest epoch for which the data plane has finished its cleanup
    */
   news({ copies, drop, history }: Owed, cleaned: number, now: Millis): readonly MoveNews[] {
     const before = this.copies
@@ -469,7 +494,10 @@ export class ToldMoves {
     return news
   }
 
-  /** Whether the listener has not deleted all that it may, and was not told so a short while ago. */
+  /**
+   * Returns true, and schedules the next reminder, if the cleanup is new or is unfinished and due
+   * for a reminder.
+   */
   private isToBeTold({ epoch }: Droppable, cleaned: number, now: Millis): boolean {
     const isNew = epoch !== this.dropped
     if (!isNew && (cleaned >= epoch || now < this.againAt)) return false
@@ -480,7 +508,10 @@ export class ToldMoves {
   }
 }
 
-/** Tells by the last stage of a movement how it ended: only after `read-new` it ends as planned. */
+/**
+ * Infers why a stream ended from the last recorded stage of its movement. Only a movement that
+ * reached `read-new` has completed.
+ */
 function endOf(move: string, history: readonly EncodedRecord[]): CopyEnd {
   const held = history.findLast(({ record }) => record.moves.some(({ id }) => id === move))
   if (held !== undefined && held === history.at(-1)) return 'acknowledged'

@@ -1,4 +1,7 @@
-/** The progress of a node's copies, as a fact of gossip, so that every agent can show it. */
+/**
+ * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
+ * it.
+ */
 import {
   as,
   beginning,
@@ -20,16 +23,19 @@ import type { HostId } from '../../gossip/identity.js'
 export const COPY_FACT = 'copying'
 
 /**
- * The data plane beside a node, as text: `kv` for the reference one, `own` for one of the
- * operator's. A node without a data plane does not publish the fact.
+ * Metadata key for the kind of store that a node runs: `kv` for the built-in store, `own` for an
+ * external one. Not published by a node without a data plane.
  */
 export const DATA_FACT = 'keeps'
 
-/** All members hold this fact of each node, so it names this many movements and reasons at most. */
+/**
+ * Every member stores this entry for every node, so the number of movements and reasons is limited.
+ */
 const MOVES = 8
 const REASONS = 3
 /**
- * Room for the encoded fact, in bytes: MOVES times a movement id, a few numbers and REASONS texts.
+ * Buffer size for the encoded entry: `MOVES` times a movement ID, a few numbers and `REASONS`
+ * strings.
  */
 const CAPACITY = 16_384
 
@@ -44,24 +50,24 @@ const Told = struct({
   move: text(128),
   ranges: varint,
   rangesDone: varint,
-  /** The part of the rows that is here, 0..1, told in thousandths. */
+  /** The fraction of rows received, 0..1, encoded in thousandths. */
   fraction: as(
     varint,
     (value: number) => Math.round(value * 1000),
     (held) => held / 1000,
   ),
-  /** Bytes of rows that have arrived since this process began to copy. */
+  /** Bytes of rows received since this process started streaming. */
   bytes: varint,
   /** Both are estimated from `fraction`; null before any rows have arrived. */
   bytesLeft: estimate,
   secondsLeft: estimate,
-  /** What the copy waits for, each reason once, in words. */
+  /** Distinct descriptions of what the stream is waiting for. */
   waitsFor: first(brief(100), REASONS),
 })
 
 /**
- * Why a copy waits for an operator: the disk is full, the disk is damaged, or a single row is. '':
- * the copy goes on by itself.
+ * Why a stream needs an operator: the disk is full, the disk is corrupt, or a single row is
+ * corrupt. '' means that the stream resumes by itself.
  */
 const Cause = choice('', 'full', 'damaged', 'row')
 export type CopyCause = Infer<typeof Cause>
@@ -74,7 +80,7 @@ export interface CopyProgress extends Infer<typeof Told> {
 
 const Copying = struct({
   copies: first(Told, MOVES),
-  /** Left out if all are '': releases up to 62f1bdf do not know this field. */
+  /** Omitted if all causes are '', because releases up to 62f1bdf do not know this field. */
   causes: {
     write: (out, value) => {
       if (value.flat().some((cause) => cause !== '')) causes.write(out, value)
@@ -94,7 +100,7 @@ export function readCopyFact(bytes: Uint8Array): readonly CopyProgress[] {
   return told.copies.map((copy, i) => ({ ...copy, causes: told.causes[i] ?? [] }))
 }
 
-/** The value of DATA_FACT in words. */
+/** Describes a value of `DATA_FACT` for use in messages. */
 export function keeping(kind: string): string {
   switch (kind) {
     case 'kv':
@@ -111,7 +117,7 @@ export interface NodeCopies extends CopyProgress {
   readonly hostId: HostId
 }
 
-/** The DATA_FACT of each member, by host id; '' for a node without a data plane. */
+/** Returns each member's store kind by host ID; '' for a node without a data plane. */
 export function keptIn({ members }: GossipView): Map<HostId, string> {
   const kept = members.filter(({ gone }) => gone === null)
   return new Map(
@@ -122,7 +128,10 @@ export function keptIn({ members }: GossipView): Map<HostId, string> {
   )
 }
 
-/** The progress of all copies in the cluster, in order of host id. A node that is down copies nothing. */
+/**
+ * Returns the progress of all streams in the cluster, ordered by host ID. Skips nodes that are
+ * down.
+ */
 export function copiesIn({ members }: GossipView): NodeCopies[] {
   return members.flatMap(({ name, hostId, gone, liveness, facts }) => {
     const fact = facts.find(({ key }) => key === COPY_FACT)

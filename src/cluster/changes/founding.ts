@@ -1,8 +1,8 @@
 /**
- * Forms a new cluster. The first record lists exactly the expected nodes, and it holds once every
- * one of them has stored a pledge for it. A node pledges one record at a time and gives up a pledge
- * only if another listed node has refused for good; so two halves cannot found two clusters that
- * share a node.
+ * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the founders),
+ * and is chosen once every founder has persisted a vote for it (a `pledge` on the wire). A node
+ * votes for one record at a time, and withdraws its vote only if another founder has permanently
+ * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -19,14 +19,17 @@ import type { RingOutbox } from '../ring-outbox.js'
 import type { RingEvidence } from './ring-evidence.js'
 
 interface FoundingTimes {
-  /** How long all expected nodes must have been present before one of them asks for pledges. */
+  /** How long all expected nodes must have been up before one of them requests votes. */
   readonly quiet: Millis
-  /** How much longer each rank in the order of founders waits, so that usually one asks. */
+  /**
+   * Additional delay per rank in the order of founders, so that usually only one node requests
+   * votes.
+   */
   readonly rankDelay: Millis
   readonly patience: Millis
 }
 
-/** An answer that waits until the pledge is on the disk. */
+/** A reply that is held back until the vote is on disk. */
 interface Answer {
   readonly to: HostId
   readonly digest: RecordDigest
@@ -38,19 +41,24 @@ export class Founding {
   private readonly outbox: RingOutbox
   private readonly peers: Peers
   private readonly times: FoundingTimes
-  /** How many nodes found the cluster; 0 when this node was not told to found one. */
+  /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
   private expect: number
-  /** Whether an operator said that the present nodes are all founders. */
+  /** Whether an operator has forced a bootstrap with the nodes that are up. */
   private now = false
   readonly evidence: RingEvidence
   private pledge: Pledge
-  /** Nodes that have pledged the same record as this node; at most the members that it lists. */
+  /**
+   * Nodes that have voted for the same record as this node. Bounded by the members of that record.
+   */
   private pledged = new Set<HostId>()
-  /** By the write that they wait for; at most one for each message that came meanwhile. */
+  /**
+   * Replies by the write that they wait for. At most one per message received while writes are in
+   * flight.
+   */
   private readonly answers = new Map<Ticket, Answer>()
-  /** The founders as last looked at, see `markOf`. */
+  /** Fingerprint of the founders at the last tick; see `markOf`. */
   private mark = ''
-  /** Why they cannot found a ring, if so: their tokens do not fit into one record. */
+  /** Set if the founders cannot bootstrap because their tokens do not fit into one record. */
   obstacle: Refusal | undefined
   private askAt: Millis = NEVER
 
@@ -70,7 +78,7 @@ export class Founding {
     this.pledge = restored
   }
 
-  /** The first record that this node has pledged to take, and no other; null: none. */
+  /** The only first record that this node will accept, or null if it has not voted. */
   get ownPledge(): EncodedRecord | null {
     return this.pledge.value
   }
@@ -80,8 +88,8 @@ export class Founding {
   }
 
   /**
-   * Whether this node keeps nothing, and neither did another founder that is gone, so that the ring of its pledge is never
-   * founded.
+   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral founder.
+   * That record can never be chosen.
    */
   isForsaken(now: Millis): boolean {
     const { peers, self } = this
@@ -91,8 +99,8 @@ export class Founding {
   }
 
   /**
-   * An operator's word: the present nodes without a record found the cluster.
-   * @returns why they cannot
+   * Bootstraps with all nodes that are up and have no record, on an operator's command.
+   * @returns the reason if that is not possible
    */
   found(): Refusal | undefined {
     const founders = this.present().filter((id) => this.peers.get(id)?.ring === undefined)
@@ -103,7 +111,7 @@ export class Founding {
     return undefined
   }
 
-  /** Checks whether all founders are present, and asks for their pledges when it is this node's turn. */
+  /** Checks whether all founders are up, and requests their votes when it is this node's turn. */
   work(now: Millis): void {
     if (this.expect === 1) this.evidence.update()
     const listed = this.listed()
@@ -123,9 +131,9 @@ export class Founding {
   }
 
   /**
-   * The node `by` asks for a pledge.
-   * @param founded whether this node has a record already
-   * @param joins whether its first record is on the way to the disk
+   * Handles a request from node `by` to vote for a first record.
+   * @param founded whether this node already has a record
+   * @param joins whether this node is currently persisting its first record
    */
   asked(by: HostId, bytes: Uint8Array, founded: boolean, joins: boolean): void {
     const value = decodeRecord(bytes)
@@ -134,7 +142,7 @@ export class Founding {
     const held = this.pledge.value
     if (held?.digest === digest) return this.answer({ to: by, digest, pledged: true })
     if (founded) return this.outbox.say(by, { kind: 'unpledged', digest })
-    // The refusal may still be on its way to the disk, and a crash would take it back.
+    // The rejection may not be durable yet, and a crash would undo it, so reply only after a write.
     if (this.pledge.refused.includes(digest)) return this.answer({ to: by, digest, pledged: false })
     if (joins || held !== null || !this.agrees(value))
       return this.refuse(digest, held, { to: by, digest, pledged: false })
@@ -143,7 +151,10 @@ export class Founding {
     this.answer({ to: by, digest, pledged: true })
   }
 
-  /** The node `by` has pledged a record. @returns the record, once all its members have */
+  /**
+   * Counts the vote of node `by`.
+   * @returns the record, once all its members have voted for it
+   */
   heard(by: HostId, digest: RecordDigest): EncodedRecord | undefined {
     const { value } = this.pledge
     if (value?.digest !== digest) return undefined
@@ -152,7 +163,10 @@ export class Founding {
     return members.every(({ hostId }) => this.pledged.has(hostId)) ? value : undefined
   }
 
-  /** The node `by` has refused a record for good. If it is a member there, the record cannot be founded. */
+  /**
+   * Handles a permanent rejection by node `by`. If the record lists that node it can never be
+   * chosen, so this node withdraws its vote and starts a new attempt.
+   */
   unpledged(by: HostId, digest: RecordDigest, now: Millis): void {
     const { value } = this.pledge
     if (value?.digest !== digest) return
@@ -166,7 +180,7 @@ export class Founding {
     this.askAt = now
   }
 
-  /** The disk has taken the pledge as it was with this write. */
+  /** Sends the replies that waited for writes up to `upTo`. */
   stored(upTo: Ticket): void {
     for (const [ticket, { to, digest, pledged }] of this.answers) {
       if (ticket > upTo) return
@@ -187,8 +201,9 @@ export class Founding {
   }
 
   /**
-   * Whether a first record lists this node. By themselves founders list only those who expect as many as they do, so
-   * another number of members is an operator's word, which counts for all.
+   * Whether a first record lists this node. The member count is not checked: founders normally list
+   * only nodes that expect the same count, so a different count means that an operator forced the
+   * bootstrap.
    */
   private agrees({ record }: EncodedRecord): boolean {
     return record.members.some(({ hostId }) => hostId === this.self)
@@ -201,27 +216,33 @@ export class Founding {
     return { expected: this.expect, present: others.length + 1 }
   }
 
-  /** The founders as this node sees them: the members of its pledge, or the first waiting nodes. */
+  /**
+   * Returns the members of the record that this node voted for, or else the first ready nodes by
+   * host ID. Empty if the bootstrap cannot start yet.
+   */
   private listed(): HostId[] {
     const { value } = this.pledge
     if (value !== null) return value.record.members.map(({ hostId }) => hostId)
-    // The common case while nodes still arrive: too few, so none has to be looked up.
+    // Fast path while nodes are still starting: too few founders, so skip the lookups.
     if (this.expect === 0 || (!this.now && this.peers.founders().size < this.expect)) return []
     const there = this.now ? this.present() : [...this.peers.founders().keys()]
     const waiting = there.filter((hostId) => this.waits(hostId))
     if (waiting.length < this.expect || (!this.now && this.isBesideRing())) return []
     const first = waiting.sort().slice(0, this.expect)
     if (!this.now || first.includes(this.self)) return first
-    // Others may have come since the operator's word. Only this node has heard that, so it must be listed.
+    // More nodes may have appeared since the operator's command. Only this node received the
+    // command, so it must be included.
     return [...first.slice(0, -1), this.self]
   }
 
   /**
-   * Whether this node knows of a ring: it is to join that, however long that takes. With `expect` 1 it
-   * would otherwise found a second ring beside one that has lost its majority, and grant locks there.
+   * Whether this node knows of an existing ring, which it must join however long that takes. With
+   * `expect` 1 it would otherwise bootstrap a second ring next to one that has lost its majority,
+   * and grant locks there.
    */
   private isBesideRing(): boolean {
-    // Several founders do not go by memory: they have to go on once the members with a disk were started anew.
+    // With several founders, a remembered ring is ignored: they must be able to bootstrap again
+    // after the members with disks were reset.
     return (this.evidence.isRingDurable && this.expect === 1) || this.holdersHere().length > 0
   }
 
@@ -249,12 +270,15 @@ export class Founding {
     return hostIds.flatMap((hostId) => {
       const identity = this.peers.identity(hostId)
       if (identity === undefined) return []
-      // Programs of feature level 1 do not publish their level.
+      // Agents at feature level 1 do not publish their level.
       return [newcomerOf(identity, this.peers.get(hostId)?.founder?.features ?? 1)]
     })
   }
 
-  /** Names the founders and their tokens: either changes when a node comes, or restarts with others. */
+  /**
+   * Returns a string that changes if the founders change, or if one restarts with another token
+   * count.
+   */
   private markOf(listed: readonly HostId[]): string {
     const tokens = listed.reduce(
       (sum, hostId) => sum + (this.peers.identity(hostId)?.tokenCount ?? 0),
@@ -263,7 +287,10 @@ export class Founding {
     return `${tokens} ${listed.join()}`
   }
 
-  /** Why the founders' tokens do not fit into one record, if so; called once for each list. */
+  /**
+   * Returns and emits a rejection if the founders' tokens do not fit into one record. Called once
+   * per set of founders.
+   */
   private crowdIn(listed: readonly HostId[]): Refusal | undefined {
     if (this.pledge.value !== null) return undefined
     const crowd = crowdOf(this.newcomers(listed))

@@ -12,7 +12,7 @@ import { bannedIn, memberOf, nameIn, type RingRecord } from '../record/record.js
 import type { RingSettings } from '../ring-settings.js'
 import { cancelOfMove } from './requests.js'
 
-/** Voters date the same failure differently, but by less than this. */
+/** Upper bound on how far apart two voters detect the same failure. */
 export const DETECTION_SPREAD_MS: Millis = 30_000
 
 interface VoterView {
@@ -57,8 +57,8 @@ export function findObjectionToCancel(
 }
 
 /**
- * Whether a cancel comes from a node that was started to replace the joining node. That node is not
- * in the ring, and unlike an operator's requests its cancel carries no time.
+ * Whether a cancellation comes from a node that was started to replace the joining node. Such a
+ * node is not in the ring, and its request, unlike an operator's, has no timestamp.
  */
 function isBySuccessor({ author, stamp }: Intent, record: RingRecord): boolean {
   const isInRing = (memberOf(record, author) ?? bannedIn(record, author)) !== undefined

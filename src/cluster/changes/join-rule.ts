@@ -30,9 +30,14 @@ import { joinOf, preview } from './preview.js'
 
 import { requestFor, type RuleParts, type Sight } from './rule-inputs.js'
 
-/** The wait before a node asks to join again: what ended its request may be over by then. */
+/**
+ * Delay before a node repeats its join request. The cause of the last failure may be gone by then.
+ */
 const JOIN_AGAIN: Millis = 30_000
-/** How long, and how often, a new node looks for the members of whom it may replace one. */
+/**
+ * For how long, and how often, a new node checks whether gossip has discovered the members that it
+ * might replace.
+ */
 const MEETING: Millis = 3000
 const MEETING_AGAIN: Millis = 1000
 const SECOND: Millis = 1000
@@ -40,7 +45,7 @@ const SECOND: Millis = 1000
 type NameAndAddress = Pick<Newcomer, 'name' | 'address'>
 
 interface JoinSettings {
-  /** Name or host id of the dead member whose place this node takes, or ''. */
+  /** Name or host ID of the dead member to replace, or ''. */
   readonly replaces: string
   readonly features: number
 }
@@ -49,19 +54,28 @@ export class JoinRule {
   private readonly self: HostId
   private readonly parts: RuleParts
   private readonly settings: JoinSettings
-  /** Name or host id of the member to be replaced. One that was still joining hands on what it was about to do. */
+  /**
+   * Name or host ID of the member to replace. If that member was still joining, this becomes the
+   * member that it was replacing, or ''.
+   */
   private replaces: string
-  /** The join of a dead node that this one cancels to take its place, and `replaces` before that. */
+  /**
+   * The unfinished join of a dead node that this node cancels and takes over, with the previous
+   * value of `replaces`.
+   */
   private takeover:
-    { readonly move: string; readonly joiner: HostId; readonly replaces: string } | undefined
-  /** The member that this node took for its former self when it last chose how to join. */
+    | { readonly move: string; readonly joiner: HostId; readonly replaces: string }
+    | undefined
+  /**
+   * The member that this node identified as its own former instance when it last chose how to join.
+   */
   private predecessor: HostId | undefined
   private searchedAtRevision = -1
   private joinAt: Millis = 0
   private wasMember = false
-  /** The refusal that the operator was told of last. */
+  /** The last rejection reported to the operator. */
   private refusal = ''
-  /** When this node first waited to meet a member. */
+  /** When this node started waiting for gossip to discover a member. */
   private meetingSince: Millis | undefined
   /** The result of the last evaluation. */
   private wanted: readonly Intent[] = []
@@ -84,19 +98,19 @@ export class JoinRule {
     return this.wanted
   }
 
-  /** Whether this node, which is not a member, wants the place of one that is. */
+  /** Whether this node, which is not a member, intends to replace a member. */
   isSeekingPlace(record: RingRecord): boolean {
     const hasPredecessor = memberOf(record, this.predecessor ?? '') !== undefined
     return hasPredecessor || this.wanted.some(({ wish }) => wish.kind === 'replace')
   }
 
-  /** A node outside the ring asks to come in, by the settings of its last start. */
+  /** Builds the requests by which this node enters the ring, according to its startup settings. */
   private joining(sight: Sight): readonly Intent[] {
     const { record, votes, now } = sight
     const { peers, requests } = this.parts
     const banned = bannedIn(record, this.self)
     if (banned !== undefined) {
-      // One that was decommissioned while it runs is told of that by the record.
+      // A running node that was just decommissioned already gets an event for that.
       if (!this.wasMember || banned.epoch !== record.epoch)
         this.refuse('join', {
           reason: whyBanned('This node', banned),
@@ -106,7 +120,7 @@ export class JoinRule {
     }
     const identity = peers.identity(this.self)
     if (sight.isOldCopy && identity !== undefined) this.refuseOldCopy(identity.name)
-    // With a failing or old disk it would be a replica that answers nothing.
+    // A node with a failing or stale disk must not join, since it could not serve as a replica.
     if (!votes || identity === undefined || this.isUpToOthers(sight)) return []
     this.reconsiderWayIn(identity, sight)
     if (now < this.joinAt) {
@@ -142,7 +156,8 @@ export class JoinRule {
         this.joinAt = now
       }
     }
-    // Only news of an absent member can make it the predecessor. The search is slow in a large ring.
+    // Only an update about an absent member can reveal a predecessor, and the search is slow in a
+    // large ring.
     const { silentRevision } = this.parts.peers
     if (this.predecessor === undefined && silentRevision === this.searchedAtRevision) return
     this.searchedAtRevision = silentRevision
@@ -152,8 +167,9 @@ export class JoinRule {
   }
 
   /**
-   * Whether this node keeps nothing, and waits a while for others to ask for the removal of a dead member that kept nothing: one
-   * record then changes both. If both counted as voters, a copy that dies again and again would cost the ring its majority.
+   * Returns true, and schedules a recheck, if this ephemeral node should wait until the removal of
+   * a dead ephemeral member is requested. One record then makes both changes. If both nodes counted
+   * as voters, a crash-looping instance would cost the ring its majority.
    */
   private isEarly({ record, now }: Sight): boolean {
     const { peers, requests } = this.parts
@@ -167,7 +183,10 @@ export class JoinRule {
     return isEarly
   }
 
-  /** Whether an operator has cancelled the request of this node to come in, or brings it in by another one. */
+  /**
+   * Whether an operator has cancelled this node's join request, or another node has requested the
+   * join on its behalf.
+   */
   private isUpToOthers({ record, now }: Sight): boolean {
     const { requests } = this.parts
     const bringsIn = ({ wish }: Intent): boolean => newcomerIn(wish)?.hostId === this.self
@@ -179,8 +198,8 @@ export class JoinRule {
   }
 
   /**
-   * If the member to be replaced is still joining, there is no place to take yet. This node then ends that join, and does what
-   * the other was about to do: join, or replace a third node.
+   * Handles a member to be replaced that is itself still joining, and so cannot be replaced yet.
+   * This node cancels that join and takes over its goal: to join, or to replace a third node.
    */
   private follow({ record, now }: Sight): void {
     const { peers } = this.parts
@@ -202,7 +221,10 @@ export class JoinRule {
     return [requestFor(this.parts.requests, { kind: 'cancel', move: move.id }, sight, this.self)]
   }
 
-  /** Those that have the name or the host id of the member to be replaced; where none has, those that joined by that name. */
+  /**
+   * Returns the nodes whose current name or host ID equals `replaces`, or else those that joined
+   * under that name.
+   */
   private calledIn<T extends Pick<Banned, 'name' | 'hostId'>>(nodes: readonly T[]): readonly T[] {
     const { peers } = this.parts
     const called = nodes.filter(({ name, hostId }) =>
@@ -211,7 +233,10 @@ export class JoinRule {
     return called.length > 0 ? called : nodes.filter(({ name }) => name === this.replaces)
   }
 
-  /** To join, or to replace a member; undefined where it is not clear which, or that one is there. */
+  /**
+   * Chooses between a join and a replacement. Returns undefined if the member to replace is
+   * ambiguous, not discovered yet, or cannot be replaced now.
+   */
   private wayIn(who: Newcomer, sight: Sight): RingChange | undefined {
     const { record } = sight
     const { peers, requests } = this.parts
@@ -247,11 +272,12 @@ export class JoinRule {
   }
 
   /**
-   * To join; or, for a node that has lost its disk, such as a container that was started again without a volume, to replace the
-   * member that it was: one that is down or has left, and had this name and address. Its rows are then copied once, and to the same tokens. One
-   * that is known to keep nothing is removed anyway.
+   * Chooses a plain join, unless this node has lost its disk (such as a container restarted without
+   * a volume). In that case it replaces its former instance: the absent member with the same name
+   * and address. The node then keeps its tokens, and the rows are streamed only once. An ephemeral
+   * former instance is not replaced, because it is removed automatically.
    *
-   * @returns undefined as long as this node has not heard of that member
+   * @returns undefined while gossip has not yet discovered a possible former instance
    */
   private ownPlace(who: Newcomer, { record, now }: Sight): RingChange | undefined {
     const { peers } = this.parts
@@ -262,18 +288,20 @@ export class JoinRule {
     if (former === undefined) return { kind: 'join', who }
     const { hostId, dc, rack } = former
     const isUnknown = peers.identity(hostId) === undefined
-    // Gossip forgets one that left long ago. It will have kept what this node keeps.
+    // Gossip forgets members that left long ago. Assume that such a member was ephemeral only if
+    // this node is.
     const isLost = !peers.isEphemeral(isUnknown ? this.self : hostId)
     const fits = dc === who.dc && rack === who.rack
-    // A join would need the former one too: where its rows may be lost, the operator is asked.
+    // A plain join would need the former instance too. If its rows might be lost, the operator must
+    // decide.
     return isLost && fits
       ? { kind: 'replace', hostId, by: who, loseData: false }
       : { kind: 'join', who }
   }
 
   /**
-   * The absent member that last ran with this name and address. The record has those with which a
-   * member joined, so they count only if gossip knows no later ones.
+   * Finds the absent member that last ran with this name and address. The record has the values
+   * from the time of the join, which are used only if gossip has no newer ones.
    */
   private findPredecessor(who: NameAndAddress, record: RingRecord): RecordMember | undefined {
     const { peers } = this.parts
@@ -283,7 +311,10 @@ export class JoinRule {
     })
   }
 
-  /** Whether this node has just started, and may not have met all members: none of them is dead for that. */
+  /**
+   * Returns true, and schedules a retry, during the discovery window after startup, in which an
+   * unknown member must not be taken for dead.
+   */
   private isMeeting(now: Millis): boolean {
     this.meetingSince ??= now
     if (now >= this.meetingSince + MEETING) return false
@@ -291,7 +322,10 @@ export class JoinRule {
     return true
   }
 
-  /** Why this node would be refused, if that can be foreseen. It does not wait for a member that has come back. */
+  /**
+   * Predicts whether the change would be rejected, and why. Replacing a member that is up again is
+   * rejected immediately.
+   */
   private foreseen({ current }: Sight, wish: RingChange): AdvisedRefusal | undefined {
     const { peers } = this.parts
     const named = heldNamedNow(current, peers)
@@ -306,7 +340,10 @@ export class JoinRule {
     return { reason, steps: [manualStep(how)] }
   }
 
-  /** Why this node may not join members that keep another kind of data: it could not copy their rows. */
+  /**
+   * Rejects the join if the members use a different kind of store, since this node could not stream
+   * their rows.
+   */
   private unlikeMembers({ members }: RingRecord): AdvisedRefusal | undefined {
     const { peers } = this.parts
     const own = peers.keeps(this.self)
@@ -322,7 +359,10 @@ export class JoinRule {
     }
   }
 
-  /** A failing disk may work again, and then its node joins. An old copy stays one. */
+  /**
+   * Reports that a stale disk prevents the join. Unlike a failing disk, a stale disk never
+   * recovers.
+   */
   private refuseOldCopy(name: string): void {
     const reason =
       'its data directory is stale (restored from an earlier copy), so it can never vote'
@@ -332,7 +372,7 @@ export class JoinRule {
     this.refuse('replace', { reason, steps: [manualStep(how)] })
   }
 
-  /** Tells the operator once why this node cannot come in. */
+  /** Emits an event with the reason why this node cannot join, unless it repeats the last one. */
   private refuse(wish: RingChange['kind'], refusal: AdvisedRefusal): void {
     const { reason } = refusal
     if (reason === this.refusal) return

@@ -1,20 +1,23 @@
 /**
- * The learner of Paxos: how this node comes to hold the records that voters have chosen.
+ * The Paxos learner: fetches the ring records that the voters have chosen.
  *
- * Behind: when a peer holds a later epoch, this node sends it `ask` for the records after its own. There
- * is only one order of records, so any peer that has them will do: if one is silent, the next is asked.
+ * Catching up: if a peer has a later epoch, this node requests the missing records with an `ask`
+ * message. All nodes have the same sequence of records, so any peer will do, and another is tried
+ * after a timeout.
  *
- * Belief: a record that follows from the current one by its digest is stored at once, for only chosen
- * records are ever sent. Any other record may come from the disk of another ring. This node believes it
- * once a majority of the voters named in it say that they hold it, directly or by gossip. That does not
- * protect against forged records: nodes may fail, but are assumed not to lie (no Byzantine faults).
+ * Confirmation: a record whose parent digest links it to the current record is stored immediately,
+ * because only chosen records are ever sent. Any other record may come from the disk of a different
+ * ring. It remains a candidate until a majority of the voters named in it confirm, directly or by
+ * gossip, that they have it. This does not protect against forgery: Byzantine faults are out of
+ * scope.
  *
- * Without a record: this node asks the members that have one, the highest epoch first, and believes a
- * record in the same way. A ring put together from whichever members happen to answer loses data
- * (scylladb/scylladb issue 6088). A founder takes the record that it has pledged from any node.
+ * First record: a node without a record queries the members that have one, highest epoch first, and
+ * confirms the result in the same way. Assembling a ring from whichever members happen to respond
+ * loses data (scylladb/scylladb issue 6088). A bootstrapping node accepts the record that it voted
+ * for from any node.
  *
- * Earlier records: a new node, or one that was away for long, holds only the latest record. It asks for
- * earlier ones with `recall`. Each is checked by its digest, so any member may send them.
+ * History: a node that is new or was down for long has only the latest record, and requests earlier
+ * ones with a `recall` message. Each is verified by its digest, so any member may send them.
  */
 import { assert, known } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
@@ -41,53 +44,58 @@ import type { Founding } from './founding.js'
 import { isChain, type RecordLog } from './log.js'
 import type { RingVoter } from './voter.js'
 
-/** Questions without a new record until this node doubts that anybody holds the later epoch. */
+/** Requests without progress after which this node doubts that any peer has the later epoch. */
 const CATCH_UP_ROUNDS = 6
 /**
- * Questions for one earlier record until it counts as forgotten by all. While no member is present the
- * waits between them double: in all about two minutes.
+ * Requests for an earlier record before this node assumes that no member still has it. While no
+ * member is up, the delay doubles each time, to about two minutes in total.
  */
 const RECALL_ROUNDS = 6
 /**
- * Rounds of asking the voters of a shown record until the answers of the present ones decide, and the
- * doubt is reported.
+ * Rounds of confirmation requests for a candidate. After that, the voters that are up decide, and a
+ * candidate that stays unconfirmed is reported.
  */
 const CONFIRM_ROUNDS = 3
-/** Most shown records that wait for the word of their voters; the oldest is dropped. */
+/** Limit on candidate records awaiting confirmation. The oldest is dropped first. */
 const OFFERS_MAX = 4
-/** Why a record cannot be read here, as far as this program can tell. */
+/** The most likely reason why a record cannot be decoded. */
 export const TOO_OLD =
   'this version cannot decode the new ring metadata; upgrade murmur on this node'
-/** Most other rings remembered; further ones are ignored. */
+/** Limit on remembered foreign rings. Further ones are ignored. */
 const FOREIGNERS_MAX = 64
-/** Gossip tells of each agent of another ring every half a minute. */
+/**
+ * A foreign ring is forgotten after this long without contact. Gossip reports each of its agents
+ * every 30 seconds.
+ */
 const FOREIGNER_SILENT: Millis = 100_000
-/** Digits of a ring's id that gossip carries. */
+/** Length of the ring ID prefix that gossip carries. */
 const ID_DIGITS = 16
 
 /** Another ring with the same cluster name. */
 export interface Foreigner {
-  /** First digits of its ring's id. */
+  /** Prefix of the ring's ID. */
   readonly id: string
-  /** The address or host id of the node that first named the ring. */
+  /** Address or host ID of the node that last reported the ring. */
   readonly from: Address
 }
 
-/** The state of fetching records answer by answer: the later ones, or the earlier ones. */
+/** Progress of fetching newer or earlier records, one response at a time. */
 interface Fetch {
   readonly asking: Asking
   asked: HostId | undefined
-  /** Questions since the last new record. */
+  /** Requests sent since the last new record arrived. */
   rounds: number
-  /** The epoch of the newest, or oldest, record here at the last question. */
+  /** The newest local epoch (the oldest, when fetching history) at the time of the last request. */
   from: number
 }
 
-/** A record that a peer sent and that does not follow from the current one. */
+/**
+ * A received record that does not link to the current one, and so needs confirmation by its voters.
+ */
 interface Offer {
   readonly sealed: EncodedRecord
   readonly by: HostId
-  /** Its voters that confirmed it in a direct message; at most all of them. */
+  /** The record's voters that have confirmed it by direct message. */
   readonly direct: Set<HostId>
   rounds: number
 }
@@ -112,21 +120,24 @@ export class Learner {
   private readonly askRandom: Random
   private readonly recallRandom: Random
 
-  /** The highest epoch that any peer was said to hold. */
+  /** The highest epoch that any peer has reported. */
   private goal = 0
   private readonly later: Fetch
   private readonly earlier: Fetch
-  /** Records that wait for the word of their voters, by digest; at most OFFERS_MAX. */
+  /** Records awaiting confirmation, by digest. Bounded by `OFFERS_MAX`. */
   private readonly offers = new Map<RecordDigest, Offer>()
   private readonly confirming: Asking
-  /** The search for a first record, and whose turn it is to be asked for one. */
+  /** Retry timer and round-robin position of the search for a first record. */
   private readonly searching: Asking
   private turn = 0
-  /** Other rings of this cluster name, by id: who spoke of each last, and when; at most FOREIGNERS_MAX. */
+  /**
+   * Other rings with the same cluster name, by ID, with the source and time of the last contact.
+   * Bounded by `FOREIGNERS_MAX`.
+   */
   private readonly foreign = new Map<string, { readonly from: Address; readonly heard: Millis }>()
-  /** The last epoch that was reported for a record that cannot be read. */
+  /** The last epoch reported as undecodable. */
   private unreadable = 0
-  /** The record of the highest level that this program is too old for; null: none was shown. */
+  /** The record with the highest unsupported feature level seen so far, or null. */
   outgrown: Outgrown | null = null
 
   constructor(self: HostId, parts: Parts, patience: Millis, random: Random) {
@@ -157,7 +168,7 @@ export class Learner {
     return this.goal > this.log.epoch
   }
 
-  /** Whether the missing records should come soon: until then a proposal would be in vain. */
+  /** Whether missing records are expected soon. Until they arrive, a proposal would fail. */
   get isCatchingUp(): boolean {
     return this.isBehind && this.later.rounds <= CATCH_UP_ROUNDS
   }
@@ -170,12 +181,15 @@ export class Learner {
     return [...this.foreign].map(([id, { from }]) => ({ id, from }))
   }
 
-  /** Records that were shown for longer than asking takes, and that too few voters confirm. */
+  /** Candidates that too few voters have confirmed within the allowed attempts. */
   get doubts(): readonly Doubt[] {
     return [...this.offers.values()].filter(isOld).map((offer) => this.doubtOf(offer))
   }
 
-  /** Notes another ring of this cluster name; nothing is merged. @returns whether it is a new one */
+  /**
+   * Records contact with another ring of the same cluster name. Rings are never merged.
+   * @returns whether the ring is new
+   */
   meet(clusterId: string, from: Address, now: Millis): boolean {
     const id = clusterId.slice(0, ID_DIGITS)
     const isNew = !this.foreign.has(id)
@@ -184,10 +198,11 @@ export class Learner {
     return isNew
   }
 
-  /** A ring that has fallen silent has ended, or is out of reach. */
+  /** Forgets foreign rings that have gone silent: they have ended or are unreachable. */
   forget(now: Millis): void {
     for (const [id, { heard }] of this.foreign)
-      // The same sum as in `wakeAt`: a difference may round below the span, and the deadline would never pass.
+      // Use the same sum as `wakeAt`. A subtraction could round down, and the deadline would then
+      // never pass.
       if (now >= heard + FOREIGNER_SILENT) this.foreign.delete(id)
   }
 
@@ -198,7 +213,10 @@ export class Learner {
     if (news || this.later.asking.isDue(now)) this.ask(by, now)
   }
 
-  /** A peer sent records, oldest first; an empty answer still names the record that it holds. */
+  /**
+   * Handles records from a peer, oldest first. Even an empty response confirms the record named in
+   * its header.
+   */
   receive(bytes: readonly Uint8Array[], head: ChainHead, now: Millis): void {
     const records = bytes.flatMap((each) => decodeRecord(each) ?? [])
     if (records.length < bytes.length) this.sayUnreadable(head.epoch, TOO_OLD)
@@ -212,14 +230,14 @@ export class Learner {
     this.takeConfirmed()
   }
 
-  /** Reports a record that was chosen and cannot be read, once for each epoch. */
+  /** Reports a chosen record that cannot be decoded, once per epoch. */
   sayUnreadable(epoch: number, reason: string): void {
     if (epoch === this.unreadable) return
     this.unreadable = epoch
     this.outbox.event({ kind: 'ring.unreadable', epoch, reason })
   }
 
-  /** Stores records that are known to be chosen, by a ballot of this node or by their digests. */
+  /** Persists records that are known to be chosen. */
   take(records: readonly EncodedRecord[], by: HostId): void {
     const newest = records.at(-1)?.record
     if (newest !== undefined && newest.features > this.features) return this.outgrow(newest)
@@ -233,14 +251,15 @@ export class Learner {
   }
 
   /**
-   * Records forget the nodes that left long ago. If one of those comes back, its disk still has a record that names
-   * it. That it never joins again is on the disk before the newer record is.
+   * Permanently stops a former member from voting and rejoining. Records eventually drop nodes that
+   * left long ago, but such a node's own disk still has a record that names it. The decision is
+   * persisted before the newer record.
    */
   private stayOut(records: readonly EncodedRecord[]): void {
     const { current } = this.log
     const newest = records.at(-1)?.record.epoch ?? 0
     const held = [...(current === undefined ? [] : [current]), ...records]
-    // A late answer may have records from before this node joined.
+    // A delayed response may contain records from before this node joined.
     if (!held.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
     const reason =
       'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
@@ -254,13 +273,13 @@ export class Learner {
     else if (this.earlier.asking.wakeAt !== NEVER) this.earlier.asking.wakeAt = 0
   }
 
-  /** Asks the voters of shown records again, and takes the record that is confirmed by now. */
+  /** Repeats confirmation requests when due, and learns a candidate that has been confirmed. */
   confirm(now: Millis): void {
     if (this.confirming.isDue(now)) this.confirmAgain(now)
     this.takeConfirmed()
   }
 
-  /** Without a record: asks the next peer that has one which nobody has shown yet. */
+  /** For a node without a record: queries the next peer whose record is not a candidate yet. */
   search(now: Millis): void {
     const found = this.isOneRing ? this.holders() : []
     const unseen = found.filter(({ digest }) => !this.offers.has(digest))
@@ -272,27 +291,31 @@ export class Learner {
       this.outbox.say(next.hostId, { kind: 'ask', epoch: 0, digest: NO_DIGEST })
   }
 
-  /** Behind: asks another peer that says it holds a later epoch, when the last one was silent. */
+  /**
+   * If this node is behind and the last request has timed out, tries another peer that reports a
+   * later epoch.
+   */
   catchUp(now: Millis): void {
     const { later, log, peers } = this
     if (!this.isBehind) {
       later.rounds = 0
       return
     }
-    // One answer holds ANSWER_RECORDS at most: after a full one the rest is asked for at once.
+    // A response holds at most `ANSWER_RECORDS` records, so after progress the rest is requested
+    // immediately.
     const goesOn = log.epoch > later.from && !log.isWriting
     if (!goesOn && !later.asking.isDue(now)) return
     const ahead: HostId[] = []
     for (const { hostId, ring } of peers.all())
       if ((ring?.epoch ?? 0) > log.epoch && peers.isPresent(hostId)) ahead.push(hostId)
-    // No present peer claims the later epoch any more.
+    // No peer that is up reports the later epoch any more.
     if (ahead.length === 0 && !this.isCatchingUp) this.goal = log.epoch
     const next = another(ahead, later.asked, this.askRandom) ?? later.asked
     if (next === undefined) this.awaitLater(now)
     else this.ask(next, now)
   }
 
-  /** Asks for the records before the oldest one, while there is room for them. */
+  /** Requests the records before the oldest local one, while the history limits allow. */
   recall(now: Millis): void {
     const { earlier, log } = this
     const oldest = log.oldest?.record.epoch ?? 0
@@ -323,7 +346,9 @@ export class Learner {
     this.outbox.say(of, { kind: 'ask', epoch, digest })
   }
 
-  /** After CATCH_UP_ROUNDS in vain the peer's claim is doubtful, and questions become rarer. */
+  /**
+   * After `CATCH_UP_ROUNDS` failed attempts the reported epoch is doubtful, so retries slow down.
+   */
   private awaitLater(now: Millis): void {
     this.later.asking.wait(now, this.later.rounds <= CATCH_UP_ROUNDS ? 1 : SLOWER)
   }
@@ -342,14 +367,14 @@ export class Learner {
     this.outbox.event({ kind: 'ring.recalled', oldest, records })
   }
 
-  /** Whether only one ring is within reach: between two an operator has to choose. */
+  /** Whether at most one ring is reachable. If there are several, an operator must choose. */
   private get isOneRing(): boolean {
-    // A foreign ring may have become that of those who are here.
+    // The local peers may have joined a ring that was foreign before, so count its ID only once.
     const here = this.holders().map(({ clusterId }) => clusterId.slice(0, ID_DIGITS))
     return new Set([...here, ...this.foreign.keys()]).size <= 1
   }
 
-  /** The present peers that have a record, the highest epoch first. */
+  /** Returns the peers that are up and have a record, highest epoch first. */
   private holders() {
     return [...this.peers.holders()]
       .flatMap(({ hostId, ring }) =>
@@ -358,7 +383,10 @@ export class Learner {
       .sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1))
   }
 
-  /** Whether this node may take a record: of its own ring or, before it has one, of the ring that it pledged. */
+  /**
+   * Whether a record belongs to this node's ring, or to the ring that it voted to bootstrap. True
+   * for any record if there is neither.
+   */
   private isOfOurRing({ record, digest }: EncodedRecord): boolean {
     const { log, founding } = this
     const own = log.current === undefined ? founding.ownPledge?.digest : log.clusterId
@@ -373,7 +401,10 @@ export class Learner {
     return log.isContinuedBy(records)
   }
 
-  /** Reports a record of too high a feature level. This node keeps its own and does not follow. */
+  /**
+   * Reports a record whose feature level this version does not support. The node stays at its
+   * current record.
+   */
   private outgrow({ epoch, features }: RingRecord): void {
     if (features <= (this.outgrown?.features ?? 0)) return
     this.outgrown = { epoch, features, understood: this.features }
@@ -398,7 +429,8 @@ export class Learner {
   }
 
   private confirmAgain(now: Millis): void {
-    // The one with that record may have been replaced. Should it come back, it shows it again.
+    // Drop overdue candidates that no peer advertises: the sender may have been replaced. If it
+    // returns, it sends the record again.
     const shown = new Set(this.holders().map(({ digest }) => digest))
     for (const [digest, offer] of this.offers)
       if (isOld(offer) && !shown.has(digest)) this.offers.delete(digest)
@@ -423,7 +455,7 @@ export class Learner {
   }
 
   private takeConfirmed(): void {
-    // Since a record was shown, this node may have pledged to found another ring, or have joined one.
+    // Since a candidate arrived, this node may have voted to bootstrap another ring, or joined one.
     for (const [digest, { sealed }] of this.offers)
       if (!this.isOfOurRing(sealed)) this.offers.delete(digest)
     const found = this.confirmed()
@@ -452,8 +484,8 @@ export class Learner {
   }
 
   /**
-   * Mutes a node without a record that finds itself a member: it had a record once, so its disk is an old
-   * copy, or was emptied.
+   * Stops voting if this node has no record but is a member in the fetched one. It must have had a
+   * record before, so its disk is stale or was wiped.
    */
   private muteIfForgotten({ record }: EncodedRecord): void {
     if (memberOf(record, this.self) === undefined) return
@@ -463,7 +495,7 @@ export class Learner {
     )
   }
 
-  /** The latest confirmed record, unless a later one may still be confirmed. */
+  /** Returns the latest confirmed candidate, unless a later candidate may still be confirmed. */
   private confirmed(): EncodedRecord | undefined {
     const latest = [...this.offers.values()]
     latest.sort((a, b) => b.sealed.record.epoch - a.sealed.record.epoch)
@@ -475,8 +507,9 @@ export class Learner {
   }
 
   /**
-   * A voter does not count itself, unless every other voter that is there agrees and one vote is
-   * missing.
+   * Whether a majority of the candidate's voters has confirmed it. This node counts as a voter only
+   * if confirmation is overdue, one vote is missing, and all other voters that are up have
+   * confirmed.
    */
   private isConfirmed(offer: Offer): boolean {
     const needed = majority(votersOf(offer.sealed.record).length)
@@ -509,12 +542,12 @@ export class Learner {
   }
 }
 
-/** Whether the voters of a shown record had time enough to confirm it. */
+/** Whether the voters have had enough time to confirm a candidate. */
 function isOld({ rounds }: Offer): boolean {
   return rounds > CONFIRM_ROUNDS
 }
 
-/** A random peer, if possible another than the one asked last. */
+/** Picks a random peer, avoiding the one tried last if possible. */
 function another(
   able: readonly HostId[],
   asked: HostId | undefined,

@@ -1,6 +1,6 @@
 /**
- * The size of a node's rows, as a fact of gossip for the column Load. It is published again only
- * when it has changed by a tenth.
+ * Gossip metadata with the size of a node's data, shown in the Load column. Republished only after
+ * a change of more than 10 %.
  */
 import { beginning, encoded, varint } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -8,12 +8,15 @@ import type { GossipView, MemberView } from '../../gossip/view.js'
 
 export const LOAD_FACT = 'load'
 
-/** The least change worth a fact to every node, as a share of the size published last. */
+/** The smallest change worth gossiping, as a fraction of the last published size. */
 const CHANGE = 0.1
-/** The least change in bytes: an empty store has some too, and they come and go. */
+/** The smallest absolute change worth gossiping. The size of even an empty store fluctuates. */
 const LEAST = 4 * 1024
 
-/** Whether a size is worth publishing. @param told the size published last; undefined: none yet */
+/**
+ * Whether the size has changed enough to be published.
+ * @param told the last published size, if any
+ */
 export function isNews(told: number | undefined, bytes: number): boolean {
   return told === undefined || Math.abs(bytes - told) > Math.max(told * CHANGE, LEAST)
 }
@@ -31,7 +34,7 @@ export function loadsIn({ members }: Pick<GossipView, 'members'>): Map<HostId, n
   )
 }
 
-/** The size that a member publishes, in bytes; null: it publishes none. */
+/** Returns the data size in bytes that a member publishes, or null if it publishes none. */
 export function loadIn({ facts }: Pick<MemberView, 'facts'>): number | null {
   const value = facts.find(({ key }) => key === LOAD_FACT)?.value
   return (value && beginning(varint, value)) ?? null

@@ -1,8 +1,7 @@
 /**
- * The log of ring records on one node: the current record, the earlier ones that are kept, and the
- * records that are on their way to the disk. A node acts on a record, and says that it holds it,
- * only once it is on disk. Each record names the digest of its parent, the record before it, so a
- * received one can be verified.
+ * A node's log of ring records: the current record, the retained history, and records that are
+ * being written. A node applies and advertises a record only once it is on disk. Each record
+ * contains the digest of its parent (the previous record), so received records can be verified.
  */
 import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
@@ -11,17 +10,19 @@ import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
-/** Most bytes and records of one answer, so that it fits into one frame. */
+/** Size limits for a response, so that it fits into one frame. */
 const ANSWER_BYTES = 500_000
 const ANSWER_RECORDS = 64
 
-/** Bounds of the records that are kept, for nodes that are behind and for clients that watch. */
+/** Limits on the history that is retained for lagging nodes and watching clients. */
 interface LogBounds {
   readonly historyRecords: number
   readonly historyBytes: number
 }
 
-/** Two records of one epoch: two clusters use one name, or a disk was copied. */
+/**
+ * Two different records for the same epoch. Either two clusters share a name, or a disk was cloned.
+ */
 interface Conflict {
   readonly own: RecordDigest
   readonly other: RecordDigest
@@ -31,11 +32,16 @@ interface Conflict {
 export class RecordLog {
   private readonly outbox: RingOutbox
   private readonly bounds: LogBounds
-  /** Ascending, each the child of the one before, the current one last; within the bounds. */
+  /**
+   * An unbroken chain in epoch order, ending with the current record. Bounded by the history
+   * limits.
+   */
   private records: EncodedRecord[] = []
-  /** Newer records on their way to the disk, ascending; bounded by what comes during one write. */
+  /**
+   * Newer records that are being written, in epoch order. Bounded by what arrives during one write.
+   */
   private writing: readonly EncodedRecord[] = []
-  /** Epochs of earlier records that have a key of their own on the disk; bounded like `records`. */
+  /** Epochs of the records that are stored under a history key. Bounded like `records`. */
   private readonly earlier = new Set<number>()
 
   constructor(
@@ -53,12 +59,12 @@ export class RecordLog {
     }
   }
 
-  /** The record that this node acts on. */
+  /** The latest persisted record, which is the one in effect on this node. */
   get current(): EncodedRecord | undefined {
     return this.records.at(-1)
   }
 
-  /** 0 before there is a record. */
+  /** 0 if there is no record yet. */
   get epoch(): number {
     return this.current?.record.epoch ?? 0
   }
@@ -72,7 +78,7 @@ export class RecordLog {
     return current === undefined ? NO_DIGEST : clusterIdOf(current.record, current.digest)
   }
 
-  /** The records that are kept, without a gap up to the current one. */
+  /** The retained records, without gaps, ending with the current one. */
   get kept(): readonly EncodedRecord[] {
     return this.records
   }
@@ -81,23 +87,25 @@ export class RecordLog {
     return this.records[0]
   }
 
-  /** Whether a newer record is being written: the next epoch is then decided already. */
+  /**
+   * Whether a newer record is being written, which means that the next epoch is already decided.
+   */
   get isWriting(): boolean {
     return this.writing.length > 0
   }
 
-  /** Whether a record is newer than all that are held or being written. */
+  /** Whether a record is newer than all records that are stored or being written. */
   isNews({ record }: EncodedRecord): boolean {
     return record.epoch > (this.writing.at(-1)?.record.epoch ?? this.epoch)
   }
 
-  /** Whether the newer ones of these records follow from the newest here, digest by digest. */
+  /** Whether the new records among `records` form a digest chain from the newest local record. */
   isContinuedBy(records: readonly EncodedRecord[]): boolean {
     const latest = this.writing.at(-1) ?? this.current
     return latest !== undefined && isChain([latest, ...records.filter((each) => this.isNews(each))])
   }
 
-  /** Equal epochs must have equal digests, and each record names its parent's. */
+  /** Finds a record whose digest or parent digest contradicts another record of that epoch. */
   conflictWith(records: readonly EncodedRecord[]): Conflict | undefined {
     const known = new Map(this.records.map((sealed) => [sealed.record.epoch, sealed.digest]))
     for (const { record, digest } of [...this.writing, ...records]) {
@@ -113,8 +121,8 @@ export class RecordLog {
   }
 
   /**
-   * Stores the newer ones of some records that voters have chosen, ascending.
-   * @returns a conflict, if there is one: then nothing is stored
+   * Starts persisting the new records among `records`, which must be chosen and in epoch order.
+   * @returns a conflict, if any, in which case nothing is stored
    */
   append(records: readonly EncodedRecord[]): Conflict | undefined {
     const conflict = this.conflictWith(records)
@@ -130,13 +138,16 @@ export class RecordLog {
     return undefined
   }
 
-  /** The newest record is on the disk. @returns the records that this node acts on from now on, oldest first */
+  /**
+   * Called when the newest record is on disk.
+   * @returns the records that take effect now, oldest first
+   */
   stored(): readonly EncodedRecord[] {
     const written = this.writing
     const before = this.epoch
     this.writing = []
     for (const sealed of written) {
-      // After a gap the older records are dropped: the log is one chain.
+      // The log must be one unbroken chain, so a gap discards the older records.
       if (sealed.record.parent !== this.digest) this.records = []
       this.records.push(sealed)
     }
@@ -147,7 +158,7 @@ export class RecordLog {
     return written
   }
 
-  /** Whether earlier records exist and one more of them fits. */
+  /** Whether earlier records exist and the history limits allow one more. */
   get hasRoom(): boolean {
     const { oldest } = this
     if (oldest === undefined || oldest.record.epoch === 1) return false
@@ -155,8 +166,9 @@ export class RecordLog {
   }
 
   /**
-   * Puts earlier records before the oldest, as far as they are its ancestors and there is room.
-   * @param earlier ascending @returns how many
+   * Extends the history with ancestors of the oldest record, up to the limits.
+   * @param earlier records in epoch order
+   * @returns how many were added
    */
   prepend(earlier: readonly EncodedRecord[]): number {
     const { current } = this
@@ -168,8 +180,9 @@ export class RecordLog {
   }
 
   /**
-   * The records after a given one, oldest first, as many as fit in one answer. The current record alone
-   * where the log has a gap, or where the asking node has no record and not all fit.
+   * Returns the records after the given one, oldest first, as many as fit in a response. Returns
+   * only the current record if the log does not link to the given one, or if the requester has no
+   * record and the whole log does not fit.
    */
   after(epoch: number, digest: RecordDigest): readonly EncodedRecord[] {
     const { current, records } = this
@@ -182,7 +195,7 @@ export class RecordLog {
     return fits.length < follows.length && epoch === 0 ? [current] : fits
   }
 
-  /** The latest records up to an epoch, oldest first, as much as fits in one answer. */
+  /** Returns the latest records up to `epoch`, oldest first, as many as fit in a response. */
   upTo(epoch: number): readonly EncodedRecord[] {
     const found = this.records.filter(({ record }) => record.epoch <= epoch)
     return [...fitting(found.reverse())].reverse()
@@ -215,7 +228,7 @@ export class RecordLog {
     return this.records.reduce((left, { bytes }) => left - bytes.length, this.bounds.historyBytes)
   }
 
-  /** Gives each record a key of its own on the disk. */
+  /** Persists each record under its history key. */
   private secure(records: readonly EncodedRecord[]): void {
     for (const { record, bytes } of records) {
       if (this.earlier.has(record.epoch)) continue
@@ -230,12 +243,12 @@ export class RecordLog {
   }
 }
 
-/** Whether each record names the one before it. */
+/** Whether each record has the previous one's digest as its parent. */
 export function isChain(records: readonly EncodedRecord[]): boolean {
   return records.every(({ record }, i) => i === 0 || record.parent === records[i - 1]?.digest)
 }
 
-/** As many records from the front as one answer holds, at least one. */
+/** Returns the longest prefix that fits in a response, but at least one record. */
 function fitting(records: readonly EncodedRecord[]): readonly EncodedRecord[] {
   let bytes = 0
   const over = records.findIndex(

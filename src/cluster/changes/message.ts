@@ -1,16 +1,15 @@
 /**
- * The messages of the chain, all on streams. The head names the sender, its cluster and the record that
- * it has on disk. So any message shows a node that it is behind, and a node that is ahead answers with
- * the later records.
+ * Wire format of the ring consensus messages, all sent over streams. The header names the sender,
+ * its cluster and its latest persisted record. Any message therefore reveals a node that is behind,
+ * and the node that is ahead replies with the missing records.
  *
- *   A --prepare--> B, B --promise or bound--> A             a ballot on the next epoch
- *   A --accept--> B, B --refused or bound--> A              with inputs: what B has against it
- *   A --accept--> B, B --accepted or bound--> A
- *   A --ask--> B, B --records--> A                          catching up, joining
- *   A --holds--> B                                          what a barrier may wait for
- *   A --recall--> B, B --past--> A                          earlier records, for who watches
- *   A --pledge--> B, B --pledged or unpledged--> A          founding
- *   A --stale--> B                                          B's disk is an old one
+ * - Paxos phase 1: `prepare`, answered by `promise` or `bound` (the nack).
+ * - Validation: `accept` with inputs, answered by `refused` (an objection) or `bound`.
+ * - Paxos phase 2: `accept` without inputs, answered by `accepted` or `bound`.
+ * - Catching up and joining: `ask`, answered by `records`.
+ * - History for watchers: `recall`, answered by `past`.
+ * - Bootstrap: `pledge`, answered by `pledged` or `unpledged`.
+ * - One-way: `holds` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
  */
 import {
   blob,
@@ -27,15 +26,15 @@ import { Inputs } from '../plan/plan.js'
 import { BYTES_MAX, count, digest, hostId, name, written } from '../record/fields.js'
 import { COPIED_MAX } from '../ring-fact.js'
 
-/** The first byte of every message of the chain; those of gossip begin with their version instead. */
+/** The first byte of every ring message. Gossip messages start with their version instead. */
 const MARK = 0x52
 const VERSION = 1
-/** Most records in one message; BYTES_MAX bounds them more tightly where they are large. */
+/** Limit on records per message. For large records, `BYTES_MAX` is the tighter limit. */
 const RECORDS_MAX = 64
-/** Longest reason of a refusal, in bytes; a longer one, which may name very many nodes, is cut. */
+/** Longer rejection reasons, which may list very many nodes, are truncated. */
 const REASON_MAX = 1024
 
-/** Bytes of a message beside the record and the inputs of a proposal, at most. */
+/** Upper bound on the bytes of a proposal message other than its record and inputs. */
 const BESIDE_MAX = 256
 
 const records = list(blob(BYTES_MAX), RECORDS_MAX)
@@ -45,57 +44,69 @@ export type Ballot = Infer<typeof Ballot>
 
 export const Accepted = struct({
   ballot: Ballot,
-  /** The bytes of a record. */
+  /** An encoded ring record. */
   value: blob(BYTES_MAX),
 })
 export type Accepted = Infer<typeof Accepted>
 
 const ChainHead = struct({
   sender: hostId,
-  /** NO_DIGEST before there is one. */
+  /** `NO_DIGEST` if the sender has no record yet. */
   clusterId: digest,
-  /** 0 before there is a record. */
+  /** 0 if the sender has no record yet. */
   epoch: count,
   digest,
-  /** Votes that the sender has ever stored. */
+  /** How many votes the sender has ever persisted. Used to detect a stale disk. */
   ballots: count,
 })
 export type ChainHead = Infer<typeof ChainHead>
 
 const ChainBody = union({
-  /** Asks for the records after this one; for the current one where epoch is 0, digest NO_DIGEST. */
+  /** Requests the records after this one. A node without a record sends epoch 0 and `NO_DIGEST`. */
   ask: { epoch: count, digest },
-  /** Answers `ask`, oldest first; empty when there is nothing newer. */
+  /** Response to `ask`, oldest first. Empty if there is nothing newer. */
   records: { records },
   prepare: { ballot: Ballot },
   promise: { ballot: Ballot, accepted: nullable(Accepted) },
   /**
-   * With inputs it only asks for objections to the value, see `questionOf`. Without them it is the accept
-   * of Paxos: a majority has judged the value, in this ballot or in an earlier one.
+   * With `inputs`, a validation request: the voter only checks the value for objections (see
+   * `questionOf`). Without, the Paxos accept, for a value that a majority has validated in this or
+   * an earlier ballot.
    */
   accept: { ballot: Ballot, value: blob(BYTES_MAX), inputs: nullable(Inputs) },
   accepted: { ballot: Ballot },
   /**
-   * The voter has promised `by`, and accepts nothing lower. If that is a later ballot, the answer is no. If it is the
-   * ballot for which a question was asked, the voter has no objection.
+   * The nack: the voter has promised ballot `by` and accepts nothing lower. In reply to a
+   * validation request, a `by` equal to the proposer's own ballot means that the voter has no
+   * objection.
    */
   bound: { ballot: Ballot, by: Ballot },
   refused: { ballot: Ballot, reason: cut(REASON_MAX) },
   pledge: { value: blob(BYTES_MAX) },
   pledged: { digest },
-  /** The sender has refused this first record on disk, and will never pledge it. */
+  /** The sender has durably rejected this first record, and will never vote for it. */
   unpledged: { digest },
-  /** The sender has seen the receiver at a later epoch, or with more votes. */
+  /**
+   * The receiver's disk is stale: the sender has seen it at this later epoch or higher vote count.
+   */
   stale: { epoch: count, ballots: count },
-  /** Acknowledges the record of the head and finished copies, sooner than the facts by gossip do. */
+  /**
+   * Acknowledges the record in the header and the completed streams. Faster than waiting for
+   * gossip.
+   */
   holds: {
-    /** The sender's: what it held in an earlier life may be gone with its disk. */
+    /**
+     * The sender's generation. What an earlier generation acknowledged may have been lost with its
+     * disk.
+     */
     generation: count,
     copied: list(name, COPIED_MAX),
   },
-  /** Asks for the records up to this epoch. */
+  /** Requests the records up to this epoch. */
   recall: { epoch: count },
-  /** Answers `recall` with the latest of them, oldest first; empty when none is kept. */
+  /**
+   * Response to `recall`: the latest matching records, oldest first. Empty if none are retained.
+   */
   past: { records },
 })
 export type ChainBody = Infer<typeof ChainBody>
@@ -103,17 +114,18 @@ export type ChainBody = Infer<typeof ChainBody>
 const ChainMessage = headed([MARK, VERSION], struct({ head: ChainHead, body: ChainBody }))
 export type ChainMessage = Infer<typeof ChainMessage>
 
-/** Whether these bytes are a message of the chain, by the first one. */
 export function isOfChain(bytes: Uint8Array): boolean {
   return bytes[0] === MARK
 }
 
-/** undefined where it does not fit in a frame. */
+/** Returns undefined if the message does not fit in a frame. */
 export function messageBytes(message: ChainMessage): Uint8Array | undefined {
   return written((out) => ChainMessage.write(out, message))
 }
 
-/** Whether a proposal fits in a frame: it carries the intents beside the record. */
+/**
+ * Whether a proposal, which carries the planner's inputs as well as the record, fits in a frame.
+ */
 export function isSendable(value: Uint8Array, inputs: Inputs): boolean {
   const bytes = written((out) => Inputs.write(out, inputs))
   return bytes !== undefined && value.length + bytes.length <= BYTES_MAX - BESIDE_MAX

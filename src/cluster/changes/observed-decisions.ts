@@ -12,7 +12,7 @@ import { hasFeature } from '../record/features.js'
 import type { RingRecord, SettledIntent } from '../record/record.js'
 
 export class ObservedDecisions {
-  /** Bounded by `SETTLED_MAX`: those up to the horizon of the record are dropped. */
+  /** Bounded by `SETTLED_MAX`, because decisions at or below the record's `horizon` are dropped. */
   private decisions: readonly SettledIntent[] = []
 
   /**

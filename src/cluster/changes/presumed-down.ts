@@ -9,7 +9,7 @@ import { hostIdsBytes, ringKeys } from '../durable-ring.js'
 import type { Peers } from '../peers.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
-/** The list shrinks with each member that is met, so it is not rewritten every time. */
+/** The list shrinks whenever a member reappears, so writes are rate-limited. */
 const WRITE_INTERVAL_MS: Millis = 60_000
 
 interface Deps {
@@ -29,7 +29,10 @@ export class PresumedDownStore {
     this.stored = stored
   }
 
-  /** Writes the list if it has changed. Gossip keeps a member that was met for days, so a late write does no harm. */
+  /**
+   * Writes the list if it has changed. A delayed write is harmless, because gossip remembers a
+   * reappeared member for days.
+   */
   persist(now: Millis): void {
     if (now < this.nextWriteAt) return
     const { outbox, peers } = this.deps

@@ -1,6 +1,7 @@
 /**
- * Judges a requested change against the current record before any other node hears of it, for refusals and dry runs: what
- * would come of it, what it would wait for, who would own how much, and who would copy what from whom.
+ * Evaluates a change against the current record without submitting it, for early rejections and dry
+ * runs. Computes the outcome, what the change would wait for, the resulting ownership, and the data
+ * to be streamed.
  */
 import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -38,14 +39,17 @@ import { describeWait } from '../plan/waiting.js'
 type IsAway = (hostId: HostId) => boolean
 
 export type Preview =
-  /** The record that the change would lead to. */
+  /** The change would be applied, resulting in `record`. */
   | {
       readonly kind: 'done'
       readonly record: RingRecord
       readonly why: string
       readonly reason: PlanReason
     }
-  /** The advice is what an operator can do; absent: the change begins by itself in time. */
+  /**
+   * The change would wait. Advice lists what an operator can do; without it, the change eventually
+   * starts by itself.
+   */
   | (Partial<Advice> & {
       readonly kind: 'waits'
       readonly why: string
@@ -54,8 +58,9 @@ export type Preview =
   | Exclude<RequestVerdict, { kind: 'done' | 'waits' }>
 
 /**
- * @param isAway whether a member is absent now; without it all count as present
- * @param isMute see `missingFor`
+ * Runs the planner on a single change and returns the outcome.
+ * @param isAway whether a member is down or gone; by default all members count as up
+ * @param isMute whether a member has stopped voting; see `missingFor`
  */
 export function preview(
   current: EncodedRecord,
@@ -90,18 +95,19 @@ function waiting(blocked: Blocked | undefined): Preview {
 }
 
 /**
- * Translates an operator's wish about a joining node. Such a node holds no data yet, so to remove it
- * means to cancel its join; to replace it means to cancel its join and let the other node do the same:
- * join, or replace a third one.
+ * Rewrites a change that targets a joining node, which holds no data yet. Removing such a node
+ * means cancelling its join. Replacing it means cancelling its join and letting the new node take
+ * over its goal: to join, or to replace a third node.
  *
- * @returns the wishes to ask for instead, in order; the wish itself where no joining node is concerned
+ * @returns the changes to request, in order; just the original change if it targets no joining node
  */
 export function meaningOf(wish: RingChange, record: RingRecord): readonly RingChange[] {
   switch (wish.kind) {
     case 'remove': {
       const moves = new Set(wish.hostIds.flatMap((hostId) => joinOf(record, hostId) ?? []))
       if (moves.size === 0) return [wish]
-      // Past `prepare`, the way back has a barrier, which waits for the newcomer unless it is given up.
+      // After `prepare`, a rollback has a barrier that waits for the joining node, unless that node
+      // is removed too.
       const isLosing = wish.loseData && hasFeature(record.features, 'removalDuringMovement')
       const hostIds = wish.hostIds.filter((hostId) => {
         const stage = joinOf(record, hostId)?.stage
@@ -125,21 +131,24 @@ export function meaningOf(wish: RingChange, record: RingRecord): readonly RingCh
   }
 }
 
-/** The movement that brings a joining member into the ring; undefined for any other. */
+/**
+ * Returns the movement that brings a joining member into the ring, or undefined if the member is
+ * not joining.
+ */
 export function joinOf(record: RingRecord, hostId: HostId): Move | undefined {
   if (memberOf(record, hostId)?.state !== 'joining') return undefined
   return record.moves.find((move) => newcomersOf(move).includes(hostId))
 }
 
-// ---- What it would wait for ----
+// ---- What a change would wait for ----
 
 type NextRecord = Extract<Planned, { kind: 'next' }>
 
 /**
- * The changes of a plan that have to wait for absent nodes, with advice. The planner knows no liveness, so proposers and
- * voters look through its plans here too, and begin none of these.
+ * Returns the changes in a plan that must wait for absent nodes, with advice. The planner ignores
+ * liveness, so proposers and voters also run this check and start none of these changes.
  *
- * @param isMute see `missingFor`
+ * @param isMute whether a member has stopped voting; see `missingFor`
  */
 export function strandedIn(
   record: RingRecord,
@@ -152,7 +161,10 @@ export function strandedIn(
   return unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
 }
 
-/** The changes after which too few voters would be there: the ring could not even remove the dead any more. */
+/**
+ * Returns the changes after which fewer than a majority of the voters would be up. The ring could
+ * then not even remove its dead members.
+ */
 function changesThatFreeze(
   record: RingRecord,
   planned: NextRecord,
@@ -166,7 +178,7 @@ function changesThatFreeze(
   return planned.taken.flatMap(({ intent: { id, wish }, verdict }): Blocked[] => {
     if (verdict.kind !== 'done') return []
     const missing = lacking(votersAfter(wish, record, planned.record, isAway))
-    // A ring that is frozen already says so itself.
+    // A ring that has already lost its quorum reports that separately.
     if (missing.length === 0 || lacking(votersOf(record)).length > 0) return []
     const down = missing.filter(isAway)
     const nodes = listNames(planned.record, missing)
@@ -181,8 +193,9 @@ function changesThatFreeze(
 }
 
 /**
- * Who votes once a change has ended; nobody for one that cannot cost the majority. A leave can, the join of a node that is down,
- * and a change by which a committee takes the place of all members, or gives way to them.
+ * Returns the voters after a change has completed, or none if the change cannot cost the majority.
+ * Those that can are a leave, the join of a node that is down, and a switch between a voter
+ * committee and all members voting.
  */
 function votersAfter(
   wish: RingChange,
@@ -200,11 +213,11 @@ function votersAfter(
   )
   const able = after.members.filter(hasVote)
   if (able.filter(({ hostId }) => !going.has(hostId)).length > ALL_VOTE) return votersOf(after)
-  // A leave may end before the removal of the dead does.
+  // A leave may complete before the removal of dead members does.
   return able.filter(({ hostId }) => !going.has(hostId) || (kind === 'leave' && isAway(hostId)))
 }
 
-/** The movements that a plan begins and that absent nodes would keep from ending. */
+/** Returns the movements that a plan starts but that could not complete because of absent nodes. */
 function movesThatCannotEnd(
   record: RingRecord,
   planned: NextRecord,
@@ -235,41 +248,47 @@ export function withAdvice(hold: Blocked, record: RingRecord, isAway: IsAway): B
   return { ...hold, ...advise(...recoverySteps(record, missing, isFinal ? 'majority' : 'nothing')) }
 }
 
-/** A full disk and an old copy need different steps. */
+/** Refers to `doctor`, because a full disk and a stale disk need different fixes. */
 const SEE_DISK = advise(command('for the cause and the fix', 'doctor'))
 
-/** The advice about absent nodes. A newcomer of the change itself is no member: it can only start again. */
+/**
+ * Returns advice about absent nodes. A node that the change itself adds is not a member yet, so the
+ * only advice is to start it.
+ */
 function whatToDo(record: RingRecord, missing: readonly HostId[], by: RingRecord): Advice {
   const steps = recoverySteps(record, missing)
   const start: AdvisedStep = { do: 'start', nodes: missing.map((hostId) => nameIn(by, hostId)) }
   return advise(...(steps.length === 0 ? [start] : steps))
 }
 
-// ---- The figures of a dry run ----
+// ---- Dry-run figures ----
 
 export interface ChangePreview {
   readonly epoch: number
-  /** How many records the change takes: one, or three where data moves. */
+  /** How many records the change takes: one, or three if data moves. */
   readonly commits: number
   readonly nodes: readonly {
     readonly name: string
     readonly hostId: string
-    /** Primary share of the ring, 0..1; null where the node is not in the ring. */
+    /** Primary ownership of the ring, 0..1; null if the node is not in the ring. */
     readonly before: number | null
     readonly after: number | null
   }[]
   readonly copies: readonly {
     readonly keyspace: string
-    /** Data copied, as a share of the keyspace: 1 is one copy of everything. */
+    /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
     readonly moved: number
     readonly flows: readonly CopyFlow[]
   }[]
-  /** Bytes copied in all, estimated from the loads of the nodes; null where one names no load. */
+  /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
   readonly bytes: number | null
 }
 
 export interface CopyFlow {
-  /** A node's name; `nobody` where no copy is left; `replicas` for a refill, which merges several. */
+  /**
+   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which merges
+   * several.
+   */
   readonly from: string
   readonly to: string
   readonly share: number
@@ -278,7 +297,10 @@ export interface CopyFlow {
 
 type Copied = Omit<CopyFlow, 'bytes'>
 
-/** @param loads bytes of rows that each node holds, by its own word */
+/**
+ * Computes the ownership and streaming figures for a dry run.
+ * @param loads the data size in bytes that each node publishes
+ */
 export function changePreview(
   before: RingRecord,
   after: RingRecord,
@@ -332,7 +354,9 @@ function named({ from, to, share }: Flow, name: (hostId: HostId) => string): Cop
   return { from: from === undefined ? 'nobody' : name(from.id), to: name(to.id), share }
 }
 
-/** One flow for each replica that keeps its range and copies what it may have missed. */
+/**
+ * Returns one flow per replica that keeps its range but streams the writes that it may have missed.
+ */
 function refillFlows(
   after: RingRecord,
   fresh: readonly Move[],
@@ -347,8 +371,9 @@ function refillFlows(
 }
 
 /**
- * Bytes of one copy of a keyspace. All count as equally full, since nodes publish one load for all
- * keyspaces. Null where no node holds anything, or one that does names no load.
+ * Estimates the bytes in one full replica of a keyspace. Assumes that all keyspaces have the same
+ * size, since nodes publish only a total load. Null if no node owns data, or an owner publishes no
+ * load.
  */
 function weightOf(
   plans: readonly { readonly old: Placement }[],

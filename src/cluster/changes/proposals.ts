@@ -1,16 +1,17 @@
 /**
- * How a change of the ring is proposed, and how voters judge it. There is no leader: whose turn it is follows from a hash
- * of host id and current record.
+ * Proposes ring changes, and validates the proposals of other voters. There is no leader: voters
+ * take turns in an order given by a hash of host ID and current record.
  *
- * `Proposals` computes the next record from the requests and acknowledgements at hand. It begins a ballot once gossip has
- * converged and it is this node's turn. That saves ballots that would fail; safety comes from the majority of voters. (If
- * all live members had to agree instead, both sides of a partition could: F joins through D and E while G joins through A,
- * B and C.)
+ * `Proposals` plans the next record from the pending requests and acknowledgements, and starts a
+ * ballot once gossip has converged and it is this node's turn. Waiting only avoids failed ballots;
+ * safety comes from the majority of voters. (Agreement among all live members would not be safe in
+ * a partition: F could join through D and E while G joins through A, B and C.)
  *
- * `Proposer` holds the ballot: it is the proposer of single-decree Paxos, with one question added. It stores its own
- * promise before it sends a prepare, so no ballot is used twice. If an earlier ballot may have chosen a value, it proposes
- * that one. Its own value it first shows to the voters, and only what a majority has nothing against is proposed: a value
- * that most object to is stored nowhere, so no later ballot can adopt it.
+ * `Proposer` runs one ballot of single-decree Paxos. It persists its own promise before sending
+ * prepare to other voters, so no ballot is used twice, and it adopts any value that an earlier
+ * ballot may have chosen. Unlike in Paxos, a new value must pass a validation round before phase 2.
+ * For example, if A proposes to remove D, but B and C can still reach D and object, no acceptor
+ * stores the value and no later ballot can adopt it.
  */
 import { advise } from '../../base/advice.js'
 import { assert } from '../../base/assert.js'
@@ -64,41 +65,45 @@ interface Parts {
 
 type Acknowledged = Omit<Inputs, 'intents'>
 
-/** How far the voters agree, as far as gossip tells. */
+/** How far the voters agree on the record and the pending requests, according to gossip. */
 interface Agreement {
-  /** Those that are there. */
+  /** The voters that are up. */
   readonly present: readonly HostId[]
-  /** A majority of all voters, those that are down included. */
+  /** The size of a majority of all voters, including those that are down. */
   readonly needed: number
-  /** How many of the present ones hold the same record. */
+  /** How many present voters have the same record as this node. */
   readonly agreeing: number
-  /** Those of them that hold another record, or know other intents. */
+  /** Present voters that have a different record or different pending requests. */
   readonly laggards: readonly HostId[]
-  /** All that they name, as text: when it changes, the quiet window begins anew. */
+  /** Summarizes the voters' states. A change restarts the debounce window. */
   readonly mark: string
 }
 
-/** All that this node goes by when it proposes. */
 interface Situation {
   readonly current: EncodedRecord
   readonly own: Own
   readonly acks: Acknowledged
-  /** Intents that this node has no objection to. */
+  /** The requests that this node has no objection to. */
   readonly wanted: readonly Intent[]
   readonly found: Agreement
 }
 
-/** How soon blocked intents are judged again: a node that is to be removed may be silent by then. */
+/**
+ * How often blocked requests are re-evaluated, since a node to be removed may have gone silent
+ * meanwhile.
+ */
 const LOOK_AGAIN: Millis = 1000
-/** How soon a plan is made anew, without intents that were found to be hopeless. */
+/** Delay before planning again after infeasible requests were set aside. */
 const PLAN_ANEW: Millis = 20
-/** Failures in a row that still lengthen the pause before the next ballot. */
+/** The backoff between ballots stops growing after this many consecutive failures. */
 const FAILURES_COUNTED = 6
-/** How long an intent waits to which voters object: doubled each time, up to the maximum. */
+/** Backoff for a request that voters object to. Doubles with each objection, up to the maximum. */
 const PAUSE: Millis = 1000
 const PAUSE_MAX: Millis = 60_000
 
-/** An intent to which voters object. After a pause they may see it otherwise. */
+/**
+ * A request that voters objected to. It is retried after a delay, because their view may change.
+ */
 interface Objected {
   readonly why: string
   readonly pause: Millis
@@ -109,33 +114,45 @@ export class Proposals {
   private readonly parts: Parts
   private readonly settings: RingSettings
   private readonly gossipPeriod: Millis
-  /** The records and intents that voters name, see `Agreement`. */
+  /** The last `Agreement.mark` seen. */
   private mark = ''
-  /** Since when the mark has been the same. */
+  /** When the voters' states last changed. */
   private quietSince: Millis = 0
   /** Since when there has been something to propose. */
   private neededSince: Millis = NEVER
-  /** No ballot of this node begins before, after a lost one or during another node's. */
+  /**
+   * Earliest start of this node's next ballot. Set after a lost ballot and during another node's
+   * ballot.
+   */
   private notBefore: Millis = 0
   private frozen = false
   private toldLaggards = ''
   private dueAt: Millis = NEVER
-  /** Ballots lost in a row; at most FAILURES_COUNTED. */
+  /** Consecutive lost ballots, capped at `FAILURES_COUNTED`. */
   private failures = 0
-  /** Since when this node's voter has held a value that is not decided. */
+  /** Since when the local acceptor has held an accepted but undecided value. */
   private heldSince: Millis = NEVER
-  /** When a node without a vote looks again: it only reports, and need not at each message. */
+  /**
+   * When a non-voting node next re-evaluates. It only reports blocked changes, so it need not run
+   * on every message.
+   */
   private lookAt: Millis = 0
-  /** Intents whose movement would wait for an absent node, or that do not fit; at most one entry for each intent. */
+  /**
+   * Requests that would wait for an absent node or exceed the record size. At most one entry per
+   * request.
+   */
   private stranded: readonly Blocked[] = []
   private presenceRevision = -1
-  /** The intents that were pending when `stranded` was last looked at; at most all. */
+  /** The requests that were pending when `stranded` was last checked. */
   private judged: readonly Intent[] = []
-  /** Ids of the only intents that are proposed now, at most all, after a proposal with more did not pass; null: no such limit. */
+  /**
+   * After a larger proposal has failed, the IDs of the only requests to propose next. Null if there
+   * is no restriction.
+   */
   private only: ReadonlySet<string> | null = null
-  /** The intents of the last proposal to which voters may object, by id in the order of the plan; at most all. */
+  /** IDs of the requests in the last proposal that voters may object to, in plan order. */
   private proposed: readonly string[] = []
-  /** By the id of the intent; bounded by the pending ones. */
+  /** By request ID. Bounded by the pending requests. */
   private objected: ReadonlyMap<string, Objected> = new Map()
   /** Blocked changes with their reasons; at most one for each movement and each intent. */
   blocked: readonly Blocked[] = []
@@ -154,9 +171,9 @@ export class Proposals {
     return this.frozen
   }
 
-  // This node proposes.
+  // Proposing.
 
-  /** Finds out what the next record would be, and proposes it once gossip has converged. */
+  /** Plans the next record, and proposes it once gossip has converged. */
   work(current: EncodedRecord, own: Own, votes: boolean, now: Millis): void {
     this.dueAt = NEVER
     const mayPropose = votes && isVoter(current.record, own.hostId)
@@ -170,10 +187,9 @@ export class Proposals {
     const { acks, without } = acksWithin(current, this.parts.peers, own)
     if (intents.length + acks.copied.length === 0 && !isMoving(current.record))
       return this.rest(current, own, mayPropose, now)
-    // How far do the voters agree?
     const found = this.agreementOn(current, own, intents)
     if (found.mark !== this.mark) [this.mark, this.quietSince] = [found.mark, now]
-    // What would the next record be?
+    // Plan the next record from the requests that can be proposed.
     const wanted = this.unopposed(current, own, intents, acks, now)
     if (wanted === undefined) return this.planAnew(now)
     if (without.length > 0) this.blocked = [...unending(without), ...this.blocked]
@@ -208,7 +224,7 @@ export class Proposals {
     }
   }
 
-  /** The voters that are there, and how many make a majority. */
+  /** Returns the voters that are up, and the size of a majority. */
   private quorum(record: RingRecord, self: HostId): Pick<Agreement, 'present' | 'needed'> {
     const voters = votersOf(record).map(({ hostId }) => hostId)
     const present = voters.filter((id) => id === self || this.parts.peers.isPresent(id))
@@ -216,9 +232,10 @@ export class Proposals {
   }
 
   /**
-   * Separates the intents that cannot be proposed, and puts the reasons into `blocked`.
+   * Filters out the requests that cannot be proposed, and records the reasons in `blocked`.
    *
-   * @returns the other intents; undefined: some were found only now, and the plan has to be made anew
+   * @returns the remaining requests, or undefined if new obstacles were found and the caller must
+   *   plan again
    */
   private unopposed(
     held: EncodedRecord,
@@ -228,15 +245,17 @@ export class Proposals {
     now: Millis,
   ): readonly Intent[] | undefined {
     const { peers } = this.parts
-    // Nothing of this is proposed: people read the reasons.
+    // Use the members' current names. This plan is never proposed, and its reasons are shown to
+    // operators.
     const current = heldNamedNow(held, peers)
-    // An intent that was withdrawn may have been what others were stranded by.
+    // A withdrawn request may have been what made other requests infeasible.
     const ids = new Set(intents.map(({ id }) => id))
     const isWithdrawn = this.judged.some(({ id }) => !ids.has(id))
     this.judged = intents
     if (isWithdrawn || peers.presenceRevision !== this.presenceRevision)
       [this.stranded, this.presenceRevision] = [[], peers.presenceRevision]
-    // What this node would object to as a voter, and what others have objected to a short while ago.
+    // Withhold requests that this node would object to as a voter, or that other voters recently
+    // objected to.
     const opposed = intents.flatMap((intent): Blocked[] => {
       const why =
         this.obstacle(intent, current.record, now, own.hostId) ??
@@ -270,8 +289,8 @@ export class Proposals {
   }
 
   /**
-   * Changes of one plan take voters from each other. Those wait that could not go on alone either; if there is none, the last
-   * one does, and the others may go on without it.
+   * Changes in one plan may lose the quorum only in combination. Blocks those that are infeasible
+   * on their own, or else just the last one, so that the rest can proceed.
    */
   private toBlame(
     stranded: readonly Blocked[],
@@ -289,7 +308,10 @@ export class Proposals {
     return alone.length > 0 ? alone : stranded.filter(({ id }) => id === intents.at(-1)?.id)
   }
 
-  /** What a planner cannot see: only dead nodes are given up, and no newcomer has the address of a live one. */
+  /**
+   * Checks what the planner cannot see: only dead nodes may be removed or replaced, and a joining
+   * node must not have a live member's address.
+   */
   private obstacle(
     intent: Intent,
     record: RingRecord,
@@ -312,7 +334,8 @@ export class Proposals {
     const alive = targets.find(isAlive)
     if (alive !== undefined)
       return `${nameIn(record, alive)} still answers; only nodes that are down can be removed or replaced`
-    // A proposer without a quorum has a better reason to report, and proposes nothing anyway.
+    // Skipped on a proposer without a quorum, which has a better reason to report and proposes
+    // nothing anyway.
     const unconfirmed = targets.find(
       (hostId) => (peers.downtime.absentFor(hostId, now) ?? 0) < settings.silentFor,
     )
@@ -331,10 +354,11 @@ export class Proposals {
   }
 
   /**
-   * Members that keep nothing and are gone: another such node comes in by the record that removes them, or after it. If all counted
-   * as voters, a copy that dies again and again would cost the ring its majority.
+   * Objects to the join of an ephemeral node unless all dead ephemeral members are removed by the
+   * same record or an earlier one. If they all counted as voters, a crash-looping instance would
+   * cost the ring its majority.
    *
-   * @param intents what the record would follow from
+   * @param intents all requests in the proposal
    */
   private predecessor(
     { wish }: Intent,
@@ -358,7 +382,10 @@ export class Proposals {
     return left && `${who.name} waits for the removal of ${left.name}, a dead ephemeral member`
   }
 
-  /** Voters propose one after the other, the first once a majority agrees and gossip is quiet. */
+  /**
+   * Proposes when it is this voter's turn. The first turn starts once a majority agrees and gossip
+   * is stable.
+   */
   private proposeInTurn(
     { current, own, acks, wanted, found }: Situation,
     mayPropose: boolean,
@@ -371,7 +398,7 @@ export class Proposals {
     if (!mayPropose || this.parts.proposer.busy || isFrozen || agreeing < needed) return
     const parting = this.partingOf(own.hostId, current.record, wanted)
     const turn = parting === undefined ? this.turnOf(own.hostId, present, current) : 0
-    // A movement that goes on was agreed on before: it needs no quiet window.
+    // Advancing a movement needs no debounce window, because the movement was already agreed.
     const advance = planned(current, { ...acks, intents: [] })
     if (advance.kind === 'next')
       return this.at(this.neededSince + turn, now, () =>
@@ -383,7 +410,8 @@ export class Proposals {
     }
     const { quietRounds, quietWindows } = this.settings
     const window = this.gossipPeriod * quietRounds * roundsFor(votersOf(current.record).length)
-    // One stuck voter must not freeze the ring: after a while a majority that agrees goes on without it.
+    // One stuck voter must not block the ring. After a longer wait, an agreeing majority proceeds
+    // without it.
     const isWhole = laggards.length === 0
     const ready = isWhole
       ? Math.max(this.quietSince + window, this.neededSince)
@@ -391,7 +419,7 @@ export class Proposals {
     this.at(ready + turn, now, () => {
       if (!isWhole) this.sayLaggards(current, laggards)
       const intents = isWhole ? wanted : this.longKnown(wanted, window, now)
-      // The others are known for long enough by then, whether or not anything else happens.
+      // One window later the remaining requests are old enough, so schedule a tick for them.
       if (intents.length < wanted.length) this.dueAt = Math.min(this.dueAt, now + window)
       const inputs = { ...acks, intents }
       this.propose(current, planned(current, inputs), inputs, now)
@@ -399,10 +427,11 @@ export class Proposals {
   }
 
   /**
-   * A voter that keeps nothing leaves the ring when its process is told to end, and has a second for that. So it proposes this
-   * itself, at once: what others ask for can wait.
+   * An ephemeral voter leaves the ring on shutdown and has only a second to do so. It therefore
+   * proposes its own leave immediately, ahead of other requests.
    *
-   * @returns its request, or nothing once that is decided; undefined: this node is not leaving
+   * @returns its leave request, an empty list if that is already decided, or undefined if this node
+   *   is not leaving
    */
   private partingOf(
     self: HostId,
@@ -414,14 +443,17 @@ export class Proposals {
     return own.length > 0 || memberOf(record, self)?.state === 'leaving' ? own : undefined
   }
 
-  /** How long a voter waits for those that come first in the order that the record's digest gives. */
+  /**
+   * Returns how long this voter waits for the voters ranked before it. The order depends on the
+   * record's digest.
+   */
   private turnOf(
     self: HostId,
     present: readonly HostId[],
     { record, digest }: EncodedRecord,
   ): Millis {
     const mine = rankHash(self, digest)
-    // See `partingOf`: the one that leaves comes first.
+    // A leaving ephemeral voter goes first; see `partingOf`.
     const isParting = (hostId: HostId): boolean =>
       memberOf(record, hostId)?.state === 'leaving' && this.parts.peers.isEphemeral(hostId)
     const before = present.filter((id) => rankHash(id, digest) < mine || isParting(id))
@@ -457,7 +489,7 @@ export class Proposals {
     this.parts.outbox.event({ kind: 'ring.proposed', epoch, round, why })
   }
 
-  /** After a proposal that did not fit: one that does not even fit alone is put aside. */
+  /** Halves the next proposal, or blocks the request if it is too large on its own. */
   private takeFewer(taken: readonly DecidedRequest[], { intents }: Inputs): void {
     const ids = taken.map(({ intent }) => intent.id)
     if (intents.length > 1) return this.halve(ids)
@@ -467,12 +499,18 @@ export class Proposals {
     this.only = null
   }
 
-  /** The next proposal has the first half, in the order of the plan: a later intent may depend on an earlier one. */
+  /**
+   * Restricts the next proposal to the first half in plan order, since later requests may depend on
+   * earlier ones.
+   */
   private halve(ids: readonly string[]): void {
     this.only = new Set(ids.slice(0, Math.ceil(ids.length / 2)))
   }
 
-  /** Voters object to a proposal as a whole. Once it is clear to which intent, that one waits, and the others go on. */
+  /**
+   * Voters object to a proposal as a whole, so bisect to find the offending request. That request
+   * backs off while the rest proceed.
+   */
   private opposed(why: string, now: Millis): void {
     const [id, ...others] = this.proposed
     if (others.length > 0) return this.halve(this.proposed)
@@ -490,26 +528,29 @@ export class Proposals {
     return { hear: now + ballotPatience / 2, end: now + ballotPatience }
   }
 
-  /** Some intents were put aside: the next plan is without them. */
+  /** Schedules a new plan after some requests were set aside. */
   private planAnew(now: Millis): void {
     this.lookAt = now
     this.dueAt = now + PLAN_ANEW
   }
 
-  /** Stops proposing while this node still fetches or writes records. */
+  /** Stops proposing while this node is fetching or writing records. */
   pause(): void {
     this.dueAt = NEVER
   }
 
-  /** Another node's ballot is under way: one of this node would only end it. */
+  /**
+   * Delays this node's next ballot, which would only preempt the one that another node has in
+   * flight.
+   */
   giveWay(now: Millis): void {
     this.notBefore = Math.max(this.notBefore, now + this.settings.ballotPatience)
   }
 
   /**
-   * A ballot of this node came to nothing: another try, a little later each time.
+   * Schedules a retry with growing backoff after this node's ballot has failed.
    *
-   * @param isOpposed whether an objection was the reason
+   * @param isOpposed whether the ballot failed because voters objected
    */
   lost(reason: string, epoch: number, now: Millis, isOpposed = false): void {
     if (isOpposed) this.opposed(reason, now)
@@ -519,7 +560,7 @@ export class Proposals {
     this.parts.outbox.event({ kind: 'ring.lost', epoch: epoch + 1, reason })
   }
 
-  /** A new record: everything begins anew. */
+  /** Clears the per-epoch state when a new record is applied. */
   reset(): void {
     this.parts.proposer.reset()
     this.neededSince = NEVER
@@ -534,9 +575,12 @@ export class Proposals {
     this.blocked = []
   }
 
-  // Another node proposes.
+  // Validating the proposals of other nodes.
 
-  /** Why this node objects to a proposal; undefined for none: its own plan gives the same record. */
+  /**
+   * Returns this voter's objection to a proposal, if any. The local planner must produce the same
+   * record from the same inputs, and the changes must be valid in this voter's view.
+   */
   objection(
     current: EncodedRecord,
     value: Uint8Array,
@@ -562,16 +606,22 @@ export class Proposals {
     return this.strandedBy(record, mine)[0]?.why
   }
 
-  /** The changes of a plan that could not end now, or that would freeze the ring. */
+  /**
+   * Returns the changes in a plan that could not complete now, or that would cost the ring its
+   * quorum.
+   */
   private strandedBy(record: RingRecord, plan: Planned): readonly Blocked[] {
     const { peers } = this.parts
     const isAway = (hostId: HostId): boolean => !peers.isPresent(hostId)
     return strandedIn(record, plan, isAway, (hostId) => peers.isMute(hostId))
   }
 
-  // Nobody has anything to propose.
+  // When there is nothing to propose.
 
-  /** No change is needed; only a value that an earlier ballot left may have to be settled. */
+  /**
+   * Runs when no change is needed. A value accepted in an earlier ballot may still have to be
+   * resolved.
+   */
   private rest(current: EncodedRecord, own: Own, mayPropose: boolean, now: Millis): void {
     this.neededSince = NEVER
     this.only = null
@@ -587,8 +637,8 @@ export class Proposals {
   }
 
   /**
-   * Settles a value that this node's voter still holds, by a ballot without a proposal: it is chosen
-   * now or forgotten. A majority judged it right at the time; a day later it may be wrong.
+   * Runs a ballot without a proposal, so that a value held by the local acceptor is either chosen
+   * now or discarded. A majority validated it at the time, but a day later it may be wrong.
    */
   private clear(current: EncodedRecord, own: Own, present: readonly HostId[], now: Millis): void {
     if (this.heldSince === NEVER) this.heldSince = now
@@ -599,7 +649,7 @@ export class Proposals {
     })
   }
 
-  // What is told.
+  // Events.
 
   private thawOrFreeze(
     frozen: boolean,
@@ -625,8 +675,8 @@ export class Proposals {
 }
 
 /**
- * The intents of a proposal to which voters may object: those that it carries out, in this order, and removals that wait,
- * since movements go on without the nodes that these give up.
+ * Returns the requests in a proposal that voters may object to: those that the plan applies, in
+ * order, and waiting removals, because movements advance without the nodes that are to be removed.
  */
 function contestable(intents: readonly Intent[], plan: Planned): readonly Intent[] {
   const taken = plan.kind === 'next' ? plan.taken : []
@@ -636,7 +686,7 @@ function contestable(intents: readonly Intent[], plan: Planned): readonly Intent
   return [...done, ...intents.filter(isWaiting)]
 }
 
-/** Movements whose acknowledgements fit into no proposal. */
+/** Reports movements as blocked because their acknowledgements do not fit in a proposal. */
 function unending(moves: readonly Move[]): readonly Blocked[] {
   const why = 'the acknowledgements of its nodes exceed the size limit of a proposal'
   return moves.map(({ id }) => {
@@ -644,7 +694,7 @@ function unending(moves: readonly Move[]): readonly Blocked[] {
   })
 }
 
-/** The intents that only lack a majority of the voters. */
+/** Reports the requests that are not blocked otherwise as waiting for a majority of the voters. */
 function frozenOut(wanted: readonly Intent[], blocked: readonly Blocked[]): readonly Blocked[] {
   const free = wanted.filter(({ id }) => blocked.every((each) => each.id !== id))
   return free.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
@@ -657,7 +707,7 @@ function roundsFor(members: number): number {
   return rounds
 }
 
-// A ballot.
+// The Paxos proposer.
 
 export interface Proposal {
   readonly value: Uint8Array
@@ -669,33 +719,38 @@ export type BallotOutcome =
   | {
       readonly kind: 'lost'
       readonly reason: string
-      /** Whether an objection of voters is the reason. */
+      /** Whether the ballot failed because voters objected. */
       readonly isOpposed: boolean
     }
-  /** Asked without a proposal: nothing was chosen before this ballot, nor will be. */
+  /** Outcome of a ballot without a proposal: no earlier ballot has chosen a value, or ever will. */
   | { readonly kind: 'open'; readonly ballot: Ballot }
 
-/** The deadlines of a ballot. */
 interface Patience {
-  /** Until then it waits for promises beyond a majority, where they may show that no value was chosen. */
+  /**
+   * Until this time the proposer waits for promises beyond a majority, if they could show that no
+   * value was chosen.
+   */
   readonly hear: Millis
-  /** Then it is given up. */
+  /** When the ballot is abandoned. */
   readonly end: Millis
 }
 
 interface Attempt {
   readonly ballot: Ballot
   readonly voters: readonly HostId[]
-  /** null: the ballot only settles a value that an earlier one may have left. */
+  /** Null if the ballot only resolves a value that an earlier ballot may have left. */
   readonly proposal: Proposal | null
   readonly until: Patience
-  /** hears: waits for promises. asks: waits for objections. accepts: waits for `accepted`. */
+  /**
+   * What the ballot waits for: promises ('hears'), validation replies ('asks') or `accepted`
+   * messages ('accepts').
+   */
   stage: 'hears' | 'asks' | 'accepts'
   readonly promises: Map<HostId, Accepted | null>
   readonly refusals: Map<HostId, string>
   /** Voters that have no objection to the proposal. */
   readonly agreeing: Set<HostId>
-  /** The value that voters were asked to accept; null before that. */
+  /** The value sent in phase 2, or null before that. */
   value: Uint8Array | null
   readonly accepts: Set<HostId>
 }
@@ -704,7 +759,7 @@ export class Proposer {
   private readonly self: HostId
   private readonly outbox: { say(to: HostId, body: ChainBody): void }
   private attempt: Attempt | null = null
-  /** The highest round that any ballot of this epoch was seen to use. */
+  /** The highest round seen in any ballot of this epoch. */
   private highest = 0
 
   /** @param outbox sends messages to voters, this node included */
@@ -723,13 +778,13 @@ export class Proposer {
     return this.hesitates(this.attempt) ? Math.min(until.hear, until.end) : until.end
   }
 
-  /** A new epoch: the former one is decided, and rounds begin anew. */
+  /** Resets the rounds and drops any ballot in flight, once the epoch is decided. */
   reset(): void {
     this.attempt = null
     this.highest = 0
   }
 
-  /** Notes a ballot of another node: the next one here takes a higher round. */
+  /** Ensures that this node's next ballot has a higher round than `ballot`. */
   saw(ballot: Ballot): void {
     this.highest = Math.max(this.highest, ballot.round)
   }
@@ -756,7 +811,10 @@ export class Proposer {
     return ballot
   }
 
-  /** A voter's answer. @returns the outcome, once there is one */
+  /**
+   * Handles a voter's reply.
+   * @returns the ballot's outcome, if this reply determines it
+   */
   hear(from: HostId, body: ChainBody): BallotOutcome | undefined {
     if (body.kind === 'bound') this.saw(body.by)
     const { attempt } = this
@@ -791,7 +849,7 @@ export class Proposer {
     if (stage === 'asks') this.ask(attempt, from)
     if (stage !== 'hears' || promises.size < majority(voters.length)) return undefined
     if (mayBeChosen(promises, voters.length) !== undefined) {
-      // The voters that have not answered yet may show that the value was not chosen.
+      // Wait for the remaining voters, whose promises may show that the value was not chosen.
       if (promises.size === voters.length) this.adopt(attempt)
       return undefined
     }
@@ -832,7 +890,9 @@ export class Proposer {
     return { kind: 'chosen', value }
   }
 
-  /** Goes on without the voters that do not answer, or gives up without a majority. */
+  /**
+   * Continues without the voters that have not replied in time, or abandons the ballot on timeout.
+   */
   expire(now: Millis): BallotOutcome | undefined {
     const { attempt } = this
     if (attempt === null) return undefined
@@ -841,7 +901,7 @@ export class Proposer {
       if (this.hesitates(attempt) && now >= until.hear) this.adopt(attempt)
       return undefined
     }
-    // The others may be down: without them one objection is enough.
+    // The silent voters may be down, so a single objection counts as the cause.
     const [objection] = refusals.values()
     if (stage === 'asks' && objection !== undefined) return this.lose(objection, true)
     const answers = { hears: promises, asks: agreeing, accepts }[stage].size
@@ -853,7 +913,9 @@ export class Proposer {
     return { kind: 'lost', reason, isOpposed }
   }
 
-  /** Whether a majority has promised, and the ballot only waits to learn if a value was chosen. */
+  /**
+   * Whether a majority has promised, but the proposer still waits to learn if a value was chosen.
+   */
   private hesitates({ stage, promises, voters }: Attempt): boolean {
     return stage === 'hears' && promises.size >= majority(voters.length)
   }
@@ -868,7 +930,7 @@ export class Proposer {
     if (value !== undefined) this.propose(attempt, value)
   }
 
-  /** Asks the voters to accept a value that a majority has judged, in this ballot or an earlier one. */
+  /** Paxos phase 2, for a value that a majority has validated in this or an earlier ballot. */
   private propose(attempt: Attempt, value: Uint8Array): void {
     const { promises, voters, proposal } = attempt
     assert(attempt.value === null, 'a ballot proposes at most one value')
@@ -897,11 +959,14 @@ function isQuorum(hostIds: Iterable<HostId>, voters: readonly HostId[]): boolean
 
 // ANCHOR: chosen
 /**
- * The value that an earlier ballot may have chosen, or still may, as far as a majority of promises
- * tells; undefined: none. A chosen value is what every later ballot proposes, so all of the
- * majority that accepted it report it, in whichever ballot they took it last, and it is the highest
- * of all reports. If those who report it, with all who did not answer, are no majority, it was not
- * chosen.
+ * Given promises from a majority, returns the value that an earlier ballot may have chosen or may
+ * still choose, if any.
+ *
+ * Every ballot after a value is chosen proposes that value. So each voter that accepted it still
+ * reports it, and it has the highest reported ballot. Plain Paxos always adopts the highest report;
+ * here it is dropped if its reporters and the silent voters together are no majority. For example,
+ * if only one of five voters reports a value and four have promised, at most two can have accepted
+ * it, so it was not chosen.
  */
 export function mayBeChosen(
   promises: ReadonlyMap<HostId, Accepted | null>,

@@ -1,8 +1,8 @@
 /**
- * Recovers from the permanent loss of a majority. No vote is possible any more, so an operator
- * decides, and the survivors go on with a record that begins another cluster: its id is new, and a
- * lost node that comes back merges nothing. Lost members stay in the ring without a vote until what
- * is left of their copies has been copied.
+ * Recovery from the permanent loss of a majority of the voters. No ballot can succeed any more, so
+ * an operator names the survivors, and they continue with a record that starts a new cluster. Its
+ * ID differs, so a lost node that returns cannot merge with it. Lost members stay in the ring,
+ * without a vote, until their ranges have been re-replicated from the surviving replicas.
  */
 import { manualStep } from '../../base/advice.js'
 import { command, msg } from '../../base/message.js'
@@ -29,16 +29,22 @@ type Recovery =
 export interface KeyspaceLoss {
   readonly keyspace: string
   readonly ranges: number
-  /** Ranges of which no survivor holds a copy. */
+  /** Ranges with no surviving replica. */
   readonly gone: number
-  /** Ranges with fewer than a majority of their copies left, in any datacenter: the last writes may be missing. */
+  /**
+   * Ranges that have lost the majority of their replicas in some datacenter, and may lack recent
+   * writes.
+   */
   readonly thin: number
 }
 
-/** Digits of the id of the movement that copies what is left, taken from the new cluster's id. */
+/** The ID of the re-replication movement is a prefix of the new cluster ID, of this length. */
 const ID_DIGITS = 16
 
-/** @param survivors host ids; all other members are given up for good */
+/**
+ * Builds the record with which the survivors continue.
+ * @param survivors host IDs; all other members are permanently removed
+ */
 export function recoverRing(held: EncodedRecord, survivors: readonly HostId[]): Recovery {
   const { record } = held
   const problem = problemWith(record, survivors)
@@ -64,7 +70,8 @@ function recordWithout(
   const clusterId = digestHex(encodeUtf8(said))
   const id = clusterId.slice(0, ID_DIGITS)
   const left = withState(still, lost, 'lost')
-  // Lost lock voters may still run and grant locks among themselves: the survivors begin with none.
+  // Lost lock voters may still be running and granting locks among themselves, so the survivors
+  // reset the lock state.
   const { record } = still.locks === null ? { record: left } : seatedAnew(left, epoch, held.digest)
   const recovered = {
     ...record,
@@ -74,7 +81,8 @@ function recordWithout(
     generation,
     moves: [{ ...movement(still, id, 'remove', lost), loseData: true }],
     committee: still.committee.filter((hostId) => !lost.includes(hostId)),
-    // Earlier intents are void: a lost majority may have decided them in records that are lost too.
+    // Invalidate earlier requests, which the lost majority may have decided in records that are
+    // lost too.
     horizon: epoch,
   }
   const reason = { code: 'cluster.recovered', lost: listNames(still, lost) } as const
@@ -99,7 +107,7 @@ function problemWith(record: RingRecord, survivors: readonly HostId[]): Recovery
   )
 }
 
-/** What each keyspace loses if these members are given up. */
+/** Returns what each keyspace loses if the members in `lost` are removed. */
 export function givenUp(record: RingRecord, lost: readonly HostId[]): KeyspaceLoss[] {
   const ring = ringOf(record)
   const leftOf = (replicas: readonly Member[]): number =>
@@ -117,7 +125,10 @@ export function givenUp(record: RingRecord, lost: readonly HostId[]): KeyspaceLo
   })
 }
 
-/** Whether a node that holds `own` may go on with a record that was recovered elsewhere. */
+/**
+ * Returns why a node whose current record is `own` must not adopt a record recovered on another
+ * node, or undefined if it may.
+ */
 export function mayAdopt(
   own: EncodedRecord,
   { record, digest }: EncodedRecord,
@@ -126,7 +137,8 @@ export function mayAdopt(
   const again = 'Recover on the node with the highest epoch, and use its record.'
   if (own.digest === digest)
     return refused('this node already has that record', 'Start the survivors once all have it.')
-  // A recovery that was made on a node with too low an epoch gives way, as long as its ring has decided nothing.
+  // A recovery made on a node with too low an epoch may be redone, as long as the recovered ring
+  // has decided nothing.
   const isRedone = record.generation === own.record.generation && isMadeByRecovery(own.record)
   if (!isRedone && record.generation !== own.record.generation + 1)
     return refused(
@@ -140,7 +152,7 @@ export function mayAdopt(
   return refused("this node is not among the record's survivors", { do: 'join' })
 }
 
-/** Whether an operator made this very record: see `recordWithout`. */
+/** Whether this record was produced directly by a recovery; see `recordWithout`. */
 function isMadeByRecovery({ epoch, horizon, members }: RingRecord): boolean {
   return horizon === epoch && members.some(({ state }) => state === 'lost')
 }

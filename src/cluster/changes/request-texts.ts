@@ -1,7 +1,12 @@
-/** What operators are told about a request that is pending, or that ended without a decision. */
+/**
+ * Messages for operators about change requests that are pending, or that ended without a decision.
+ */
 import { SETTLED_MAX } from '../record/record.js'
 
-/** The states of a request that has not ended, with the text shown until a voter has judged it. */
+/**
+ * The states of a pending request, each with the text shown until a voter has evaluated the
+ * request.
+ */
 export const STATES = {
   asked: 'being written to disk on the requesting agent',
   stored: 'queued on the requesting agent: its pending changes exceed the gossip size limit',
@@ -13,7 +18,9 @@ export type State = keyof typeof STATES
 
 const ROLLED_BACK = 'was rolled back because it needed a node that is being removed'
 
-/** Each text gets the change as a noun phrase, and the name of a node where one is concerned. */
+/**
+ * Each function receives the change as a noun phrase, and the name of the affected node, if any.
+ */
 export const END_TEXTS = {
   cancelled: (change) => `${change} was cancelled`,
 

@@ -1,20 +1,27 @@
 /**
- * The life of a request for a ring change. One agent is asked, and owns the request until it ends:
+ * Tracks requests for ring changes. The agent that receives a request owns it until it ends. The
+ * states are:
  *
- *     asked -> stored -> told -> decided               a record has it: done, void or refused
- *                           \--> moves -> ended        its ranges are copied first; done, or cancelled
- *                                    \--> turned back  by voters, for a removal: the agent asks again
- *     asked, stored, told -------------> over          without a decision: see `EndCode`
+ * - `asked`: being persisted.
+ * - `stored`: on disk, but not gossiped yet.
+ * - `told`: gossiped. A record then decides it as done, void or refused, or starts a movement.
+ * - `moves`: its range movement is in progress, and will complete or be cancelled.
+ * - `turned`: the voters are rolling its movement back to allow a removal. The agent will resubmit
+ *   it.
  *
- * The disk has a request before others hear of it: what they may decide is never forgotten. It stays there while its
- * ranges move, so that its agent can resubmit it after a rollback. The ring voters store it for that
- * time too, and resubmit it if its agent is down, which may be the very node that is being removed.
+ * In the first three states a request can also end without a decision; see `EndCode`.
  *
- * A request that a later one has superseded is rejected by the planner (`plan/supersession.ts`).
- * Below feature level 5 its agent withdraws it, and voters cancel it (`observed-decisions.ts`).
+ * A request is persisted before it is gossiped, so the agent cannot forget something that others
+ * may decide. It stays on disk during its movement, so that it can be resubmitted after a rollback.
+ * The ring voters also store it for that time, and resubmit it if its agent is down, since that
+ * agent may be the node being removed.
  *
- * A request to remove or replace a node ends when that node is up again, or stays up; otherwise it would remove the node at
- * its next ordinary restart. It ends with its agent too, which may miss the return of the node.
+ * The planner rejects a request that a later one has superseded (`plan/supersession.ts`). Below
+ * feature level 5 its agent withdraws it, and voters cancel it (`observed-decisions.ts`).
+ *
+ * A request to remove or replace a node ends if that node comes back up or stays up; otherwise it
+ * would remove the node at its next ordinary restart. It also ends when its agent stops, because
+ * the agent could miss the node's return.
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { Millis } from '../../base/machine.js'
@@ -50,24 +57,32 @@ import { ObservedDecisions } from './observed-decisions.js'
 import { END_TEXTS, type EndCode, type State } from './request-texts.js'
 import { repeatsMove } from '../plan/supersession.js'
 
-/** What an agent asks for again where voters turned it back. A node that joins or replaces does so by a rule. */
+/**
+ * The kinds of request that an agent resubmits after the voters rolled them back. Joins and
+ * replacements are repeated by the join rule instead.
+ */
 const ASKED_AGAIN: ReadonlySet<string> = new Set<RingChange['kind']>([
   'leave',
   'remove',
   'rebalance',
   'alter',
 ])
-/** How long a node that is to be given up may be up from the start: a successor may ask before the death is noticed. */
+/**
+ * How long the target of a removal or replacement may still appear up. A replacement node may
+ * submit its request before the failure is detected.
+ */
 const NOTICED: Millis = 30_000
-/** Cancelled requests that are remembered, the latest. */
 const CANCELLED_KEPT = 64
-/** Requests that ended without a decision, and of which people are still told, the latest. */
+/** How many of the latest requests that ended without a decision are kept for status reports. */
 const ENDED_KEPT = 16
 
 export interface Standing {
   readonly id: string
   readonly state: State
-  /** Since when; undefined: since before this agent started, or missed a record. */
+  /**
+   * When the request entered this state. Undefined if that was before this agent started, or in a
+   * record that it missed.
+   */
   readonly since: Millis | undefined
 }
 
@@ -79,7 +94,7 @@ export interface EndedRequest {
   readonly at: Millis
 }
 
-/** What an agent answers its operator. */
+/** The requests created for an operator's change, or the reason why it was rejected. */
 export type Requested =
   | { readonly intents: readonly Intent[] }
   | { readonly why: string; readonly steps?: readonly AdvisedStep[] }
@@ -98,37 +113,48 @@ interface Parts {
 export class Requests {
   private readonly self: HostId
   private readonly parts: Parts
-  /** What an earlier life stored, until there is a record, which tells what became of it; at most OWN_MAX. */
+  /**
+   * Requests restored from disk, held until a record shows what became of them. Bounded by
+   * `OWN_MAX`.
+   */
   private restored: readonly Intent[]
-  /** This agent's requests; bounded by OWN_MAX and what its rules ask for. */
+  /** The requests that this agent tracks. Bounded by `OWN_MAX` plus its automatic requests. */
   private own: readonly Request[] = []
-  /** Those of them that no record has decided; bounded likewise. */
+  /** The tracked requests that no record has decided yet. */
   private open: readonly Intent[] = []
-  /** Those of them for which there is room in one fact. */
+  /**
+   * Persists the tracked requests, and gossips as many undecided ones as fit into one metadata
+   * entry.
+   */
   private readonly fact: StoredFact<readonly Intent[]>
-  /** The pending requests of all agents as last listed; at most INTENTS_MAX. */
+  /**
+   * The cached result of `pending`: the pending requests of all agents. Bounded by `INTENTS_MAX`.
+   */
   private all: readonly Intent[] = []
-  /** What that list was made of; at most one value for each source. */
+  /** The inputs from which that result was computed. */
   private seen: readonly unknown[] = []
-  /** When this node first heard of each of them; bounded by that list. */
+  /** When this node first saw each pending request, by ID. */
   private heard = new Map<string, Millis>()
   /**
-   * The latest requests, of all agents, that operators have cancelled since this one started; at most CANCELLED_KEPT. No rule
-   * makes them again.
+   * The latest requests of any agent that were cancelled since this agent started. Automatic rules
+   * do not repeat them. Bounded by `CANCELLED_KEPT`.
    */
   cancelled: readonly Intent[] = []
   /**
-   * This agent's requests whose nodes were all suspect or down at the last look; bounded by the own ones. These end as soon
-   * as a node is up, others only after NOTICED.
+   * IDs of local removals and replacements whose targets were all suspect or down at the last tick.
+   * These end as soon as a target is up; others end only after `NOTICED`.
    */
   private missed: ReadonlySet<string> = new Set()
-  /** Nodes that turned out to be up when this agent wanted to give them up; bounded by the members. */
+  /**
+   * Nodes that turned out to be up while this agent was requesting their removal or replacement.
+   * Bounded by the members.
+   */
   private readonly staying = new Set<HostId>()
-  /** The latest requests of this agent that ended without a decision; at most ENDED_KEPT. */
+  /** This agent's latest requests that ended without a decision. Bounded by `ENDED_KEPT`. */
   ended: readonly EndedRequest[] = []
-  /** When movements came into their present stages, by id and epoch; at most one entry for each movement. */
+  /** When each movement entered its current stage, keyed by movement ID and stage epoch. */
   private stages: ReadonlyMap<string, Millis> = new Map()
-  /** The record that the requests were last settled with. */
+  /** The latest record seen. */
   private record: RingRecord | undefined
   /** Requests that were cancelled at this agent, until a record confirms it; at most OWN_MAX. */
   private unconfirmed: readonly Intent[] = []
@@ -142,13 +168,15 @@ export class Requests {
     this.fact = new StoredFact(parts.outbox, keys, [], null)
   }
 
-  // ---- The beginning: asked, stored, told ----
+  // ---- Submitting, persisting and gossiping ----
 
   /**
-   * An operator asks this agent for a change. What the record rules out is refused before anybody else hears of it.
+   * Submits an operator's change. A change that the current record rules out is rejected without
+   * being gossiped.
    *
-   * @param time the wall clock, which orders requests
-   * @returns the requests that it has made for it; none for the cancel of a pending one
+   * @param time the wall-clock time, which orders requests
+   * @returns the requests created, which are none when cancelling a pending request; or the reason
+   *   for a rejection
    */
   request(wish: RingChange, current: EncodedRecord, time: number, now: Millis): Requested {
     const { record } = current
@@ -156,18 +184,20 @@ export class Requests {
     if (wish.kind === 'cancel' && this.cancel(wish.move, record, now, time)) return { intents: [] }
     const seen = preview(heldNamedNow(current, this.parts.peers), wish, this.self)
     const rivals = [...this.open, ...this.all].filter((other) => isAboutSame(other.wish, wish))
-    // What is so already does not stay so if a pending request changes it. Only a cancel helps against a movement.
+    // A change that is a no-op now may be needed once a conflicting request is applied. A running
+    // movement, however, can only be cancelled.
     const isSure = rivals.length === 0 || isAltering(record, wish)
     if (seen.kind === 'refused' || (seen.kind === 'void' && isSure)) return seen
-    // A new request would end the equal one, for which somebody may wait.
+    // Reuse an identical request. A new one would supersede it, and a client may be waiting for it.
     const equal = this.open.find((own) => isOutdated(own.wish, wish) && isSame(own.wish, wish))
     if (equal !== undefined && rivals.every(({ id }) => id === equal.id))
       return { intents: [equal] }
-    // It would be decided as void while the other one waits, and that one would then come true.
+    // This change would be decided as a no-op while the conflicting request waits, and the
+    // conflicting one would then be applied. Cancel it instead.
     if (seen.kind === 'void')
       for (const other of this.all)
         if (this.isTakenBackBy(other, wish, current)) this.cancel(other.id, record, now)
-    // The request is later than the rivals that this agent knows, even if its clock is behind.
+    // Order the request after all known conflicting ones, even if this agent's clock is behind.
     const stamp = Math.max(time, ...rivals.map((rival) => rival.stamp + 1))
     const intents = meaningOf(wish, record).map((it) =>
       intentOf(this.self, record.epoch, stamp, it),
@@ -176,41 +206,52 @@ export class Requests {
     return { intents }
   }
 
-  /** Whether a wish for a keyspace as it is takes back a pending request that may be decided after it. */
+  /**
+   * Whether the change `later`, which restates a keyspace's current state, revokes a pending
+   * request that could be decided after it.
+   */
   private isTakenBackBy(
     { author, wish }: Intent,
     later: RingChange,
     current: EncodedRecord,
   ): boolean {
     if (!isAboutSame(wish, later)) return false
-    // Those of this agent end in `add`.
+    // This agent's own requests are superseded in `add`.
     if (later.kind === 'alter') return wish.kind === 'alter' && author !== this.self
     const isUnmade = later.kind === 'drop' && wish.kind === 'create'
     return isUnmade && preview(current, wish, this.self).kind === 'waits'
   }
 
-  /** Whether this agent takes a further request: one fact, of VALUE_MAX bytes, carries them all. */
+  /**
+   * Whether this agent can accept another request. All its requests must fit into one metadata
+   * entry of `VALUE_MAX` bytes.
+   */
   hasRoomFor(wish: RingChange): boolean {
     const { open } = this
     const bytes = intentsBytes(open.slice(0, OWN_MAX)).length
     if (open.length < OWN_MAX && bytes <= VALUE_MAX / 2) return true
     if (wish.kind === 'cancel') return open.some(({ id }) => id === wish.move)
-    // Another value may be longer, and the disk has all requests under one key.
+    // A request may still overwrite an older one. Its value may be longer, and all requests are
+    // stored under one key.
     return bytes <= BYTES_MAX / 2 && open.some((other) => isOutdated(other.wish, wish))
   }
 
-  /** Adds a request. Of the values that one agent is to give to a setting or a keyspace, the last one counts. */
+  /**
+   * Adds a request, superseding this agent's earlier requests for the same setting or keyspace
+   * replication.
+   */
   add(intent: Intent, now: Millis): void {
     if (this.open.some(({ id }) => id === intent.id)) return
     const outdated = this.open.filter((other) => isOutdated(other.wish, intent.wish))
     const left = this.own.filter((request) => !outdated.includes(request.intent))
     this.keep([...left, { intent, state: 'asked', since: now }])
-    // A ballot may be under way with it. A setting then gets the later value anyway, but a movement has to be undone.
+    // A ballot for a superseded request may be in flight. A setting gets the later value anyway,
+    // but a movement must be rolled back.
     this.remember(outdated.filter(({ wish }) => wish.kind === 'alter'))
     for (const other of outdated) this.say(other, 'superseded', now)
   }
 
-  /** The disk has the requests as they are now: others are told of them. */
+  /** Gossips the requests, now that they are on disk. */
   stored(now: Millis): void {
     this.fact.stored()
     this.own = this.own.map((request) => {
@@ -223,15 +264,17 @@ export class Requests {
     this.own = own
     this.open = own.filter((request) => !isMoving(request)).map(({ intent }) => intent)
     const moving = own.filter(isMoving).map(({ intent }) => intent)
-    // No program reads more than OWN_MAX.
+    // No version can decode more than `OWN_MAX` requests.
     const all = [...this.open, ...moving, ...this.restored].slice(0, OWN_MAX)
     const told = tellable(this.open)
     this.fact.keep(told, bytesOf(told), bytesOf(all))
   }
 
-  // ---- The end with a record ----
+  // ---- Requests ended by a record ----
 
-  /** Takes a new record, which may have decided requests, or ended their movements. */
+  /**
+   * Updates the requests for a new record, which may have decided them or ended their movements.
+   */
   settle(record: RingRecord, now: Millis): void {
     const { record: last } = this
     this.record = record
@@ -243,7 +286,8 @@ export class Requests {
     const left = [...this.own, ...this.findStandbys(record, now)].flatMap(
       (request): readonly Request[] => {
         const { intent, state } = request
-        // A record may forget that voters turned a movement back before that has ended.
+        // The record may drop the voters' cancellation from its history before the rollback has
+        // finished.
         const isTurned = state === 'turned' || isTurnedBack(record, intent.id)
         if (isTurned && pending.some((other) => isForMove(other, intent.id)))
           this.remember([intent])
@@ -271,7 +315,10 @@ export class Requests {
     )
   }
 
-  /** The requests of other agents whose movements have just started, which a voter keeps too. */
+  /**
+   * Returns other agents' requests whose movements have just started. A voter stores these too, to
+   * resubmit them if their agent is down.
+   */
   private findStandbys(record: RingRecord, now: Millis): Request[] {
     if (record.moves.length === 0 || !isVoter(record, this.self)) return []
     return this.all
@@ -281,10 +328,11 @@ export class Requests {
   }
 
   /**
-   * A ballot may be under way with a request that this agent withdraws or cancels for an operator: then its movement is undone,
-   * and a setting gets the value that it had, unless anybody has asked for another one. All agents form the same request for that.
+   * Handles a cancelled request that a ballot in flight may have applied anyway. Its movement is
+   * rolled back, or its setting is restored unless another value has been requested since. All
+   * agents derive the same request for this.
    *
-   * @param pending the requests of all agents under the record before
+   * @param pending the requests of all agents that were pending under the previous record
    */
   private undo(
     intent: Intent,
@@ -305,7 +353,10 @@ export class Requests {
       this.ask(intentOf(author, record.epoch, stamp, { ...wish, value: valueOf(wish, last) }), now)
   }
 
-  /** @param last the record before, as this agent knew them */
+  /**
+   * Reports or resubmits a tracked request that has ended.
+   * @param last the previous record that this agent applied
+   */
   private conclude(
     { intent, state }: Request,
     record: RingRecord,
@@ -317,8 +368,9 @@ export class Requests {
     if (state === 'moves') return
     if (isCancelled(intent, record)) return this.sayCancelled(intent, record, now)
     if (isDecided(intent, record) || !wouldBeMissed(intent, record)) return
-    // The record still names all that was decided after its horizon. So it can tell what became of a request that was
-    // pending under a record from there on, but not where this agent missed more records.
+    // The record lists every decision after its `horizon`. It therefore shows the outcome of a
+    // request that was still pending at or after that epoch, but not if this agent missed more
+    // records than that.
     const isKnown = last !== undefined && last.epoch >= record.horizon && !isOver(intent, last)
     this.say(intent, isKnown ? 'expired' : 'outcome-unknown', now)
   }
@@ -357,9 +409,13 @@ export class Requests {
     this.parts.outbox.event({ kind: 'ring.intended', id: intent.id, wish: intent.wish.kind })
   }
 
-  // ---- The end without a record ----
+  // ---- Requests ended without a record ----
 
-  /** Looks which requests are over: cancelled, or a node is back, or this agent was restarted. @param blocked the changes that wait */
+  /**
+   * Ends requests that were cancelled or superseded, whose target node is up again, or that do not
+   * survive a restart of this agent.
+   * @param blocked the changes that are waiting
+   */
   work(record: RingRecord, blocked: readonly Blocked[], now: Millis): void {
     this.record = record
     this.resume(record, now)
@@ -367,7 +423,7 @@ export class Requests {
     const missed = new Set<string>()
     for (const intent of this.open) {
       const { id, author, wish } = intent
-      // What voters ask for they withdraw by their rules.
+      // The voters' automatic requests are withdrawn by their rules.
       if (author === NOBODY_ASKED) continue
       const hostIds = givenUpBy(wish)
       const up = hostIds.find((hostId) => this.parts.peers.isUp(hostId))
@@ -408,7 +464,7 @@ export class Requests {
     return this.staying.has(hostId)
   }
 
-  /** Takes up the requests of the last life that did not end with it. */
+  /** Resumes the requests restored from disk, except those that a restart invalidates. */
   private resume(record: RingRecord, now: Millis): void {
     if (this.restored.length === 0) return
     const isEnded = (intent: Intent): boolean =>
@@ -419,13 +475,13 @@ export class Requests {
     const state = 'asked'
     this.keep([...left.map((intent) => ({ intent, state, since: now }) as const), ...this.own])
     for (const intent of ended) if (!isByRule(intent)) this.say(intent, 'agent-restarted', now)
-    // The last life may have ended between the write of this record and of what follows from it.
+    // The agent may have stopped after persisting this record but before updating its requests.
     this.settle(record, now)
   }
 
   /**
-   * Withdraws a request of this agent. The others hear of that before it is on disk: a failing disk must not keep the
-   * request alive.
+   * Withdraws a request of this agent. The withdrawal is gossiped before it is persisted, so that a
+   * failing disk cannot keep the request alive.
    *
    * @returns whether this agent had such a request
    */
@@ -439,9 +495,10 @@ export class Requests {
   }
 
   /**
-   * An operator cancels a request. One that no other agent knows ends at once, any other with the next record.
+   * Cancels a request on an operator's command. It ends immediately if no other agent knows it, and
+   * otherwise with the next record.
    *
-   * @param time the wall clock, as for `request`
+   * @param time the wall-clock time, as for `request`
    * @returns whether such a request is pending
    */
   cancel(id: string, record: RingRecord, now: Millis, time = 0): boolean {
@@ -452,18 +509,20 @@ export class Requests {
       for (const hostId of intent === undefined ? removed : givenUpBy(intent.wish))
         this.keepMember(hostId, record, now)
     if (intent === undefined) {
-      // A repetition that is queued behind the movement would start it again.
+      // A duplicate request queued behind the movement would start it again.
       for (const other of this.all)
         if (move !== undefined && !isByRule(other) && repeatsMove(other.wish, move, record))
           this.cancel(other.id, record, now)
-      // Its agent hears by this that it is not to ask again for what the voters undo.
+      // This cancellation stops the requesting agent from resubmitting the movement that the voters
+      // are rolling back.
       const isTurned = move?.stage === 'back' && isTurnedBack(record, id)
       if (isTurned)
         this.add(intentOf(this.self, record.epoch, time, { kind: 'cancel', move: id }), now)
       return isTurned
     }
     this.remember([intent])
-    // Other agents that know the request may apply it while this one is cut off without noticing.
+    // Other agents that know the request may apply it while this agent is partitioned without
+    // noticing.
     const isKnownElsewhere = intent.author !== this.self || this.isGossiped(intent)
     const isWithdrawn = intent.author === this.self && this.withdraw(id)
     if (isWithdrawn && !isKnownElsewhere) this.say(intent, 'cancelled', now)
@@ -482,14 +541,19 @@ export class Requests {
     if (news.length > 0) this.cancelled = [...this.cancelled, ...news].slice(-CANCELLED_KEPT)
   }
 
-  /** Keeps autoReplace from a node: it would ask for its removal again at once. */
+  /**
+   * Exempts a node from autoReplace, which would otherwise request its removal again immediately.
+   */
   private keepMember(hostId: HostId, record: RingRecord, now: Millis): void {
     const generation = this.parts.peers.identity(hostId)?.generation ?? 0
     const intent = keepFromAutoReplace(record, hostId, generation)
     if (this.hasRoomFor(intent.wish)) this.add(intent, now)
   }
 
-  /** Makes one removal of two that wait for each other's nodes: the agents that were asked ask for the union instead. */
+  /**
+   * Resolves removals that each wait for the other's dead nodes. Each requesting agent replaces its
+   * request by a removal of all those nodes.
+   */
   private unite(record: RingRecord, blocked: readonly Blocked[], now: Millis): void {
     for (const { id, author, base, stamp, wish } of this.open) {
       if (wish.kind !== 'remove' || author === NOBODY_ASKED) continue
@@ -510,7 +574,6 @@ export class Requests {
     }
   }
 
-  /** The record as people read it. */
   private get named(): RingRecord | undefined {
     return this.record && namedNow(this.record, this.parts.peers)
   }
@@ -521,14 +584,17 @@ export class Requests {
     this.parts.outbox.event({ kind: 'ring.withdrawn', wish: wish.kind, code, reason: why })
   }
 
-  // ---- What is pending ----
+  // ---- Pending requests ----
 
   /** The requests of this agent that no record has decided. */
   get mine(): readonly Intent[] {
     return this.open
   }
 
-  /** The requests of all agents that are pending under the record, in order of id; at most INTENTS_MAX. */
+  /**
+   * Returns the requests of all agents that are pending under the record, ordered by ID and limited
+   * to `INTENTS_MAX`. Updates the cached list.
+   */
   pending(record: RingRecord, now: Millis): readonly Intent[] {
     const { peers } = this.parts
     const seen = [record, this.open, peers.presenceRevision, peers.intentsRevision]
@@ -539,9 +605,11 @@ export class Requests {
       const isThere = peers.isPresent(hostId)
       const isGone = !isThere && (peers.isEphemeral(hostId) || peers.isGone(hostId))
       for (const intent of intents) {
-        // Only the agent that was asked would withdraw such a request if the node returned.
+        // Ignore removals from an absent agent: only that agent would withdraw them if the target
+        // returned.
         if (!isThere && givenUpBy(intent.wish).length > 0) continue
-        // It would be a voter that never votes. If it does start again, it asks anew.
+        // The node would become a voter that never votes. If it does restart, it requests the join
+        // again.
         if (isGone && newcomerIn(intent.wish)?.hostId === hostId) continue
         found.set(intent.id, intent)
       }
@@ -561,7 +629,7 @@ export class Requests {
     return this.all
   }
 
-  /** Where all requests stand that have not ended, and the movements of the record. */
+  /** Returns the state of every pending request and of every movement in the record. */
   standings({ moves }: RingRecord): readonly Standing[] {
     const own = this.own.filter((request) => !isMoving(request))
     const others = this.all.filter(({ id }) => own.every(({ intent }) => intent.id !== id))
@@ -574,7 +642,9 @@ export class Requests {
     ]
   }
 
-  /** When this node first heard of a pending request; Infinity for any other. */
+  /**
+   * Returns when this node first saw a pending request, or Infinity if the request is not pending.
+   */
   heardAt(id: string): Millis {
     return this.heard.get(id) ?? Infinity
   }
@@ -598,8 +668,8 @@ function inState(request: Request, state: State, now: Millis): Request {
 }
 
 /**
- * Nobody could read a longer list, and no fact has room for a larger one. What a node asks for by itself is added to a full
- * list too, and waits.
+ * Truncates the list to what peers can decode and what fits into one metadata entry. Automatic
+ * requests are added even to a full list, and then wait their turn.
  */
 function tellable(intents: readonly Intent[]): readonly Intent[] {
   let told = intents.slice(0, OWN_MAX)
@@ -611,18 +681,21 @@ function bytesOf(intents: readonly Intent[]): Uint8Array | null {
   return intents.length === 0 ? null : intentsBytes(intents)
 }
 
-// ---- What a record tells of a request ----
+// ---- Reading a request's status from a record ----
 
-/** The stage of a movement, named by when it began. */
+/** Identifies a stage of a movement by the epoch at which it began. */
 function stageOf({ id, since }: Move): string {
   return `${id} ${since}`
 }
 
-/** Whether it is decided, cancelled, without an object, or older than the record's horizon. */
+/**
+ * Whether a request is decided, cancelled, older than the record's `horizon`, or a cancellation
+ * with nothing left to cancel.
+ */
 function isOver(intent: Intent, record: RingRecord): boolean {
   const { base, wish } = intent
   if (base < record.horizon || isDecided(intent, record) || isCancelled(intent, record)) return true
-  // What it would cancel was decided, and no longer moves.
+  // The target of the cancellation was decided and has no movement in progress.
   const { moves, settled } = record
   return (
     wish.kind === 'cancel' &&
@@ -631,7 +704,10 @@ function isOver(intent: Intent, record: RingRecord): boolean {
   )
 }
 
-/** Whether a record says that a request was decided. It forgets that of requests older than its horizon. */
+/**
+ * Whether the record lists the request as decided. Decisions older than its `horizon` are no longer
+ * listed.
+ */
 function isDecided(intent: Intent, { moves, settled }: RingRecord): boolean {
   return hasId(settled, intent) || hasId(moves, intent)
 }
@@ -644,12 +720,12 @@ export function isCancelled(intent: Intent, { settled }: RingRecord): boolean {
   return settled.length > 0 && hasId(settled, cancelOfRequest(intent))
 }
 
-/** Whether an operator asks to cancel a movement. */
+/** Whether a request is an operator's cancellation of the given movement. */
 function isForMove({ author, wish }: Intent, move: string): boolean {
   return author !== NOBODY_ASKED && wish.kind === 'cancel' && wish.move === move
 }
 
-/** Whether it was the voters' cancel that ended a movement, and not an operator's or its own end. */
+/** Whether the voters cancelled a movement automatically. */
 function isTurnedBack(record: RingRecord, move: string): boolean {
   return isDone(cancelOfMove(move).id, record)
 }
@@ -658,7 +734,7 @@ function isDone(id: string, { settled }: RingRecord): boolean {
   return settled.some((each) => each.id === id && each.outcome === 'done')
 }
 
-/** The value of the setting that a request changes; '' is the default. */
+/** Returns a setting's value in the record; '' means the default. */
 function valueOf({ name }: { readonly name: string }, { config }: RingRecord): string {
   return config.find((entry) => entry.name === name)?.value ?? ''
 }
@@ -669,24 +745,30 @@ export function isSame(a: RingChange, b: RingChange): boolean {
   )
 }
 
-/** Whether two requests are about one setting, or about one keyspace. */
+/** Whether two changes concern the same setting or the same keyspace. */
 function isAboutSame(a: RingChange, b: RingChange): boolean {
   const isAlike = (a.kind === 'configure') === (b.kind === 'configure')
   return isAlike && 'name' in a && 'name' in b && a.name === b.name
 }
 
-/** Whether a request is for the replication of a keyspace that a movement changes. */
+/** Whether a change alters the replication of a keyspace that a movement is already altering. */
 function isAltering({ moves }: RingRecord, wish: RingChange): boolean {
   return wish.kind === 'alter' && moves.some(({ alters }) => alters?.name === wish.name)
 }
 
-/** Whether one request of an agent gives another value to what a later one is about. */
+/**
+ * Whether the change `later` assigns the same setting, or the same keyspace's replication, as the
+ * earlier change.
+ */
 function isOutdated(wish: RingChange, later: RingChange): boolean {
   const isValue = wish.kind === 'configure' || wish.kind === 'alter'
   return isValue && wish.kind === later.kind && isAboutSame(wish, later)
 }
 
-/** Whether a rule of `rules.ts` made a request, and makes it again if it is still wanted. */
+/**
+ * Whether a request was created by an automatic rule (`rules.ts`), which repeats it if it is still
+ * needed.
+ */
 function isByRule({ id, author, stamp, wish }: Intent): boolean {
   switch (wish.kind) {
     case 'join':
@@ -698,46 +780,57 @@ function isByRule({ id, author, stamp, wish }: Intent): boolean {
     case 'understand':
       return true
     case 'remove':
-      // A voter asks in its own name to remove members that kept nothing. The request of an operator has a time.
+      // A voter removes dead ephemeral members under its own host ID. Unlike an operator's request,
+      // that one has no timestamp.
       return author === NOBODY_ASKED || stamp === 0
     default:
       return author === NOBODY_ASKED
   }
 }
 
-/** Whether an operator would miss a void request. A cancel is pointless where its movement has ended or never began. */
+/**
+ * Whether the operator should be notified that a request has expired. Not for automatic requests,
+ * or for cancellations whose movement has ended or never started.
+ */
 function wouldBeMissed(intent: Intent, record: RingRecord): boolean {
   const { wish } = intent
   if (wish.kind === 'cancel') return record.moves.some((move) => move.id === wish.move)
   return !isByRule(intent)
 }
 
-// ---- The four meanings of `cancel`, as released programs read them; the fourth is that of an operator for a movement ----
+// ---- Special uses of `cancel`, encoded so that released versions understand them. The ordinary
+// use is an operator cancelling a movement. ----
 
 /**
- * Ends a request that is not decided yet: the same cancel at every agent, in the name of whoever made the request. Planners of
- * every version settle it as a cancel that finds no movement, and so the record tells all nodes that the request is over. If
- * the movement has begun meanwhile, it is undone.
+ * Creates the cancellation of an undecided request. It carries the original author, so every agent
+ * derives the same one. Planners of every version decide it as a cancellation without a movement,
+ * and that entry in the record shows all nodes that the request has ended. If the movement has
+ * started meanwhile, it is rolled back.
  */
 export function cancelOfRequest({ id, author, base }: Intent): Intent {
   return intentOf(author, base, 0, { kind: 'cancel', move: id })
 }
 
-/** The voters end a movement that could never end otherwise: the same cancel whoever forms it. */
+/**
+ * Creates the request by which the voters roll back a movement that could never complete. Every
+ * voter derives the same one.
+ */
 export function cancelOfMove(move: string): Intent {
   return intentOf(NOBODY_ASKED, ANY_EPOCH, 0, { kind: 'cancel', move })
 }
 
 /**
- * Keeps autoReplace from giving up a node that is down, until that is started again or the record forgets it, 256 decided
- * requests later. No movement has such an id, so planners of every version settle it.
+ * Creates a request that exempts a down node from autoReplace, until the node restarts or the
+ * record drops the entry 256 decisions later. It is encoded as the cancellation of a nonexistent
+ * movement, so planners of every version can decide it.
  */
 export function keepFromAutoReplace(
   record: RingRecord,
   hostId: HostId,
   generation: number,
 ): Intent {
-  // Below the level a voter with an earlier program finds the mark only by the horizon.
+  // Below this feature level, voters of older versions look up the exemption by the record's
+  // `horizon` only.
   return keeping(
     hasFeature(record.features, 'lastingReplaceExemption') ? ANY_EPOCH : record.horizon,
     hostId,
@@ -745,11 +838,12 @@ export function keepFromAutoReplace(
   )
 }
 
-/** Whether an operator kept a node, which is down, from autoReplace. */
+/** Whether an operator has exempted this generation of a down node from autoReplace. */
 export function isKept(record: RingRecord, hostId: HostId, generation: number): boolean {
   const { settled, features, horizon } = record
   if (settled.length === 0) return false
-  // Marks from below level 3 have the horizon of their time, which is 0 for the first 256 requests.
+  // Exemptions from below level 3 use the `horizon` at their creation, which is 0 for the first 256
+  // requests.
   const bases = hasFeature(features, 'lastingReplaceExemption')
     ? [ANY_EPOCH, horizon, 0]
     : [horizon]

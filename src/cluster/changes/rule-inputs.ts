@@ -1,4 +1,4 @@
-/** What the automatic rules of `rules.ts` and `join-rule.ts` work with. */
+/** Types and helpers shared by the automatic rules in `rules.ts` and `join-rule.ts`. */
 import type { Millis } from '../../base/machine.js'
 import { intentOf, NOBODY_ASKED, type Intent, type RingChange } from '../intent.js'
 import type { Peers } from '../peers.js'
@@ -15,22 +15,25 @@ export interface RuleParts {
   readonly requests: Requests
 }
 
-/** What the rules go by, beside what gossip says. */
+/** The local state that the rules evaluate, in addition to gossip. */
 export interface Sight {
   readonly current: EncodedRecord
   readonly record: RingRecord
   readonly own: Own
-  /** Whether the disk works and is no old copy, so that this node could be a voter. */
+  /** Whether the disk works and is not stale, so that this node could be a voter. */
   readonly votes: boolean
-  /** Whether the disk is an old copy, and has the newest record by now: an earlier one may not know that this node has joined. */
+  /**
+   * Whether the disk is stale. Set only once the node has the latest record, because an earlier
+   * record may not show that it has joined.
+   */
   readonly isOldCopy: boolean
   readonly blocked: readonly Blocked[]
-  /** Whether another ring has the name of this cluster. */
+  /** Whether another ring uses the same cluster name. */
   readonly isBeside: boolean
   readonly now: Millis
 }
 
-/** The request for a change, as it is pending or as it would be made now. */
+/** Returns the pending request for this change by this author, or creates a new one. */
 export function requestFor(
   requests: Requests,
   wish: RingChange,

@@ -1,10 +1,12 @@
 /**
- * What nodes ask for by themselves. Each rule is one function, from what this node sees to the requests that it wants to be
- * pending: `Rules` makes those that are new, and withdraws those that are no longer wanted.
+ * Change requests that nodes make automatically. Each rule is a function from this node's view to
+ * the requests that should be pending. `Rules` submits the new ones and withdraws those that are no
+ * longer needed.
  *
- * Some rules are for each node: to join, and to say what its program understands. The others are for the voters, and follow
- * from the record and from who is down. Their requests name no author, so those of all voters are one. A voter that sees no
- * reason for one objects to it, by the condition that the rule itself goes by.
+ * Some rules run on every node: joining, and reporting the supported feature level. The rest run on
+ * voters, and depend on the record and on which members are down. Most of their requests have no
+ * author, so all voters derive the same request. A voter that does not see the rule's condition met
+ * objects to it.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
@@ -48,14 +50,23 @@ import { requestFor, type RuleParts, type Sight } from './rule-inputs.js'
 import { joinOf } from './preview.js'
 import { cancelOfMove, isKept } from './requests.js'
 
-/** How long the set of dead members must have been the same: deaths of one cause are one change. */
+/**
+ * How long the set of dead members must be stable, so that failures with a common cause become one
+ * change.
+ */
 const CUT_STABLE: Millis = 3000
-/** Nodes that went down within this time are given up together. */
+/** Nodes that went down within this window are removed together. */
 const CUT_SPREAD: Millis = DETECTION_SPREAD_MS
 const SECOND: Millis = 1000
-/** Hexadecimal digits of a stamp: 48 bits, which a number holds exactly. */
+/**
+ * Hex digits of the hash that serves as a request's timestamp: 48 bits, which a number holds
+ * exactly.
+ */
 const STAMP_DIGITS = 12
-/** The most that a node may hold after the voters' levelling, in thousandths of its rack's mean. */
+/**
+ * The highest ownership that autoRebalance aims to leave on a node, in thousandths of its rack's
+ * mean.
+ */
 export const POLICY_BAR = Math.round(DEFAULT_BAR * 1000)
 
 type Rule =
@@ -68,11 +79,11 @@ type Rule =
   | 'end movements'
 
 interface RuleSettings extends Pick<RingSettings, 'silentFor' | 'joinerPatience'> {
-  /** How long the locks of a node outlive it, at most. */
+  /** The longest time for which a node's locks stay held after it dies. */
   readonly lockTtl: Millis
-  /** Name or host id of the dead member whose place this node takes, or ''. */
+  /** Name or host ID of the dead member that this node replaces, or ''. */
   readonly replaces: string
-  /** How many nodes found a ring together; 0 for a node that founds none. */
+  /** How many nodes bootstrap a ring together; 0 for a node that only joins. */
   readonly expect: number
   readonly features: number
 }
@@ -83,19 +94,20 @@ export class Rules {
   private readonly settings: RuleSettings
   readonly joinRule: JoinRule
   /**
-   * How long a member that keeps nothing is away until it is removed. Until then it counts as a voter, and one more death may
-   * cost the majority. But its locks are free by then: new lock voters would count its session as heard a moment ago.
+   * How long an ephemeral member must be absent before it is removed. This should be short, because
+   * the member still counts as a voter and one more failure may cost the majority. But its locks
+   * must have expired first, because new lock voters would treat its session as just renewed.
    */
   private readonly ephemeralGone: Millis
-  /** The requests that each rule wanted last; at most one entry for each rule. */
+  /** The requests that each rule returned at its last evaluation. */
   private readonly wanted = new Map<Rule, readonly Intent[]>()
-  /** Since when something has been as it is; at most one entry for each rule. */
+  /** For each rule that waits for stable input: that input, and when it last changed. */
   private readonly lasting = new Map<Rule, { readonly value: string; readonly since: Millis }>()
-  /** When the rules are asked again, if nothing changes until then. */
+  /** When the rules must be evaluated again, even if nothing changes. */
   private dueAt: Millis = NEVER
-  /** What the last answers followed from, at most nine things: the same ones give no others. */
+  /** The inputs of the last evaluation (at most nine values), used to skip redundant ones. */
   private seen: readonly unknown[] = []
-  /** Whether this node keeps nothing, and its ring has ended for good. */
+  /** Whether this node is ephemeral and its ring is permanently lost. */
   isForsaken = false
 
   constructor(self: HostId, parts: RuleParts, settings: RuleSettings) {
@@ -114,7 +126,7 @@ export class Rules {
     const { record, now, votes, isOldCopy, blocked, isBeside } = sight
     const { peers, requests } = this.parts
     const isMember = memberOf(record, this.self) !== undefined
-    // What others say of themselves tells newcomers whom they join, and voters how far movements are.
+    // Peer metadata matters only to joining nodes, and to voters that follow a movement's progress.
     const facts = isMember && record.moves.length === 0 ? 0 : peers.revision
     const behind = blocked.map((each) => each.behind).join()
     const { presenceRevision, intentsRevision } = peers
@@ -164,7 +176,10 @@ export class Rules {
   }
 
   // ANCHOR: withdraw
-  /** Makes the requests that a rule wants, and withdraws those that it no longer wants: a node is back, or a setting is off. */
+  /**
+   * Submits the requests that a rule returned, and withdraws those that it no longer returns, for
+   * example because a node is back or a setting was turned off.
+   */
   private ask(rule: Rule, wanted: readonly Intent[], { record, now }: Sight): void {
     const { requests } = this.parts
     for (const { id } of this.wanted.get(rule) ?? [])
@@ -177,7 +192,7 @@ export class Rules {
   }
   // ANCHOR_END: withdraw
 
-  /** Since when something that a rule goes by has been the same. */
+  /** Records a rule's input `value`, and returns when it last changed. */
   private since(rule: Rule, value: string, now: Millis): Millis {
     const held = this.lasting.get(rule)
     if (held?.value === value) return held.since
@@ -185,7 +200,10 @@ export class Rules {
     return now
   }
 
-  /** At least 1 ms from now: a rest of less, left by rounding, would wake the node in a loop. */
+  /**
+   * Waits at least 1 ms, because a smaller remainder left by rounding would wake the node in a
+   * loop.
+   */
   private lookAt(due: Millis, now: Millis): void {
     this.dueAt = Math.min(this.dueAt, Math.max(due, now + 1))
   }
@@ -198,9 +216,12 @@ export class Rules {
     return false
   }
 
-  // ---- Of each node ----
+  // ---- Rules on every node ----
 
-  /** A member reports the feature level of its program, if the record has another one. */
+  /**
+   * A member reports the feature level that it supports, if the record lists a different one for
+   * it.
+   */
   private understanding(sight: Sight): readonly Intent[] {
     const { self: hostId, settings } = this
     const { features } = settings
@@ -212,9 +233,9 @@ export class Rules {
     ]
   }
 
-  // ---- Of the voters ----
+  // ---- Rules on voters ----
 
-  /** Members of the committee that have been away for long give up their seats. */
+  /** Replaces committee members that have been absent for `silentFor`. */
   private replacingVoters(sight: Sight): readonly Intent[] {
     const { record, now } = sight
     const { downtime } = this.parts.peers
@@ -227,10 +248,13 @@ export class Rules {
   }
 
   /**
-   * Whether the ring of a node that keeps nothing can never change again, because most of its voters kept nothing either and
-   * are gone; and, for a member, whether there is another ring to join, or there are enough newcomers to found one. Nobody can
-   * tell dead voters from voters behind a partition. So newcomers are asked for: somebody has found it right to start them. One
-   * that only waits to join such a ring has nothing to lose, and is a newcomer again once it forgets that ring.
+   * Whether this ephemeral node should abandon its ring, because most voters were ephemeral too and
+   * are gone, so the ring can never change again.
+   *
+   * Dead voters cannot be told from partitioned ones. A member therefore also requires another ring
+   * to join, or enough new nodes to bootstrap one, as evidence that they were started deliberately.
+   * A node that is only waiting to join has nothing to lose, and abandons the ring without that
+   * evidence.
    */
   private hasEnded({ record, isBeside, now }: Sight, isMember: boolean): boolean {
     const { peers } = this.parts
@@ -243,14 +267,15 @@ export class Rules {
     const isGone = ({ hostId }: RecordMember): boolean => (peers.lostAt(hostId) ?? NEVER) <= now
     const gone = voters.filter(isGone).length
     if (voters.length - gone >= needed) return false
-    // One with a disk keeps the ring, and newcomers wait for it.
+    // A durable member preserves the ring, and new nodes must wait for it.
     const here = this.hereOf(record.members)
     if (here.some(({ hostId }) => !peers.isEphemeral(hostId))) return false
     if (isBeside || !isMember) return true
     const newcomers = [...peers.founders().values()].filter(
       (each) => peers.isPresent(each.hostId) && each.founder?.expect === expect,
     )
-    // A single one may only be the next step of a redeploy. One of those that are gone may have been such a copy too many.
+    // A single new node may just be the next step of a rolling deployment. Subtract one, because a
+    // lost voter may have been such a surplus instance.
     const replacing = Math.min(expect, gone - 1)
     return expect > 0 && newcomers.length >= Math.max(1, replacing, expect - here.length)
   }
@@ -261,8 +286,8 @@ export class Rules {
   }
 
   /**
-   * Members that keep nothing never come back once they are away. One voter asks for their removal, as an operator would, so
-   * that voters with earlier programs agree too.
+   * Removes absent ephemeral members, which never come back. A single voter requests this under its
+   * own host ID, as an operator would, so that voters of older versions accept it too.
    */
   private buryingEphemeral(sight: Sight): readonly Intent[] {
     const { record, current, now } = sight
@@ -273,7 +298,8 @@ export class Rules {
       return due === undefined ? [] : [{ hostId, due }]
     })
     for (const { due } of gone) if (due > now) this.lookAt(due, now)
-    // Earlier programs know no members that keep nothing, and would not ask in their turn.
+    // Skip voters of older versions, which do not know ephemeral members and would not make the
+    // request.
     const present = this.hereOf(votersOf(record)).filter(({ features }) =>
       hasFeature(features, 'ephemeralMembers'),
     )
@@ -293,7 +319,10 @@ export class Rules {
     ]
   }
 
-  /** With autoReplace the ring gives up members that are down for long, those of one cause together. */
+  /**
+   * With autoReplace, removes members that have been down for long. Members that failed together
+   * are removed together.
+   */
   private givingUp(sight: Sight): readonly Intent[] {
     const { record, now } = sight
     const { peers, requests } = this.parts
@@ -312,7 +341,8 @@ export class Rules {
     if (!autoReplace || !peers.downtime.isObserving) return asked
     const due = fallen.filter(({ wait }) => wait <= 0)
     const next = Math.min(...fallen.flatMap(({ wait }) => (wait > 0 ? wait : [])))
-    // Those that are due may have to be kept: then no record follows, and nothing else wakes this rule.
+    // The overdue members may not be removable. Then no new record follows, and nothing else would
+    // wake this rule.
     this.lookAt(now + next, now)
     const at = due.length === 0 || next <= CUT_SPREAD ? now + next : stableAt
     if (now < at) {
@@ -320,21 +350,25 @@ export class Rules {
       return asked
     }
     const wishes = requests.pending(record, now).map(({ wish }) => wish)
-    // The nodes of movements under way, and those that a pending request replaces.
+    // Skip nodes that are in a movement or that a pending request replaces.
     const taken = new Set(record.moves.flatMap(({ nodes }) => nodes))
     for (const wish of wishes) if (wish.kind === 'replace') taken.add(wish.hostId)
     const ids = due
       .map(({ hostId }) => hostId)
       .filter((id) => !taken.has(id) && !isKept(record, id, generationOf(id, peers)))
     const down = new Set(fallen.map(({ hostId }) => hostId))
-    // One removal has all dead nodes that fit: two would wait for each other's nodes, and never begin.
+    // Put as many dead nodes as fit into one removal. Two removals would wait for each other's
+    // nodes and never start.
     const hostIds = ids.length === 0 ? [] : expendable(record, ids, down).slice(0, HOSTS_MAX)
     const removed = new Set(wishes.flatMap((wish) => (wish.kind === 'remove' ? wish.hostIds : [])))
     if (hostIds.every((hostId) => removed.has(hostId))) return asked
     return [formed(sight, { kind: 'remove', hostIds, loseData: false }, markOf(due))]
   }
 
-  /** With autoRebalance the ring is levelled once it has stood still, as after leaves. */
+  /**
+   * With autoRebalance, requests a rebalance once ownership has been unchanged for
+   * `rebalancePause`, for example after nodes have left.
+   */
   private levelling(sight: Sight): readonly Intent[] {
     const { record, now } = sight
     const { peers, requests } = this.parts
@@ -342,7 +376,7 @@ export class Rules {
     const cancelled = requests.cancelled.filter(({ wish }) => wish.kind === 'rebalance').length
     const since = this.since('autoRebalance', `${shapeOf(record)} ${cancelled}`, now)
     const asked = this.stillRight('autoRebalance', sight)
-    // The request of a newcomer that has died would wait for ever.
+    // Ignore the requests of dead joining nodes, which would stay pending forever.
     const isViable = ({ wish }: Intent): boolean => {
       const who = newcomerIn(wish)
       return who === undefined || peers.isPresent(who.hostId)
@@ -360,7 +394,10 @@ export class Rules {
       : []
   }
 
-  /** What a rule asked for before, and a voter would still agree to. */
+  /**
+   * Returns the rule's earlier requests that are still pending and that a voter would not object
+   * to.
+   */
   private stillRight(rule: Rule, { record, now }: Sight): readonly Intent[] {
     const { peers, requests } = this.parts
     return (this.wanted.get(rule) ?? []).filter(
@@ -370,9 +407,9 @@ export class Rules {
   }
 
   /**
-   * Movements end that could not end otherwise: those that wait for a node that is being removed, and those whose newcomer
-   * is dead while another change waits. A dead newcomer of one that goes back already is given up: the barrier then passes it
-   * over.
+   * Cancels movements that cannot complete: those that wait for a node that is being removed, and
+   * those whose joining node is dead while another change waits. If the movement is already rolling
+   * back, its dead joining node is removed, so that the barrier skips it.
    */
   private endingMovements(sight: Sight): readonly Intent[] {
     const { record, own, blocked, now } = sight
@@ -383,7 +420,8 @@ export class Rules {
     return record.moves.flatMap((move): readonly Intent[] => {
       if (move.stage === 'back') return this.givingUpNewcomers(move, sight)
       const cancel = cancelOfMove(move.id)
-      // Once the cancel is pending, no change is blocked by the movement: the cancel itself counts too.
+      // Once the cancellation is pending, no change is reported as blocked by the movement, so
+      // count the cancellation itself.
       const isInTheWay =
         blocked.some(({ behind }) => behind === move.id) ||
         requests.mine.some(({ id }) => id === cancel.id) ||
@@ -406,7 +444,9 @@ export class Rules {
     )
   }
 
-  /** Whether the newcomer of a movement has been absent for `joinerPatience`, for whatever reason. */
+  /**
+   * Whether a joining node of the movement has been absent for `joinerPatience`, for any reason.
+   */
   private isDeserted(move: Move, now: Millis): boolean {
     const { downtime } = this.parts.peers
     return newcomersOf(move).some((hostId) =>
@@ -420,20 +460,24 @@ export class Rules {
     const hostIds = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
     if (hostIds.length === 0) return []
     const wish = { kind: 'remove', hostIds, loseData: false } as const
-    // No agent looks it up in a later record, so voters may form it anew when the horizon rises.
+    // No agent looks this request up in a later record, so its ID may change when the `horizon`
+    // rises.
     return [intentOf(NOBODY_ASKED, record.horizon, 0, wish)]
   }
 }
 
-/** A request of the voters: the record and its mark tell it from an equal one of another time. */
+/**
+ * Creates an authorless request that all voters derive identically. A hash of the record and `mark`
+ * distinguishes it from the same change requested at another time.
+ */
 function formed({ current, record }: Sight, wish: RingChange, mark: string): Intent {
   const hash = digestHex(encodeUtf8(`${current.digest} ${mark}`))
   return intentOf(NOBODY_ASKED, record.epoch, parseInt(hash.slice(0, STAMP_DIGITS), 16), wish)
 }
 
 /**
- * Why this node sees no reason for a request of the voters; undefined: it sees one, or somebody asked for it. The rules withdraw
- * by it, and voters object.
+ * Returns why this node sees no grounds for an automatic request of the voters. Undefined if it
+ * does, or if the request has an author. Used both to withdraw requests and to object to proposals.
  */
 export function objectionTo(
   { author, wish }: Intent,
@@ -446,7 +490,7 @@ export function objectionTo(
   switch (wish.kind) {
     case 'remove': {
       const { hostIds } = wish
-      // Newcomers whose movement goes back are given up without the setting.
+      // Joining nodes whose movement is rolling back are removed even without autoReplace.
       if (hostIds.every((hostId) => joinOf(record, hostId)?.stage === 'back')) return undefined
       if (!autoReplace) return 'autoReplace is off'
       const kept = hostIds.find((hostId) => isKept(record, hostId, generationOf(hostId, peers)))
@@ -462,14 +506,14 @@ export function objectionTo(
       return isWorthLevelling(record) ? undefined : 'the ring is already balanced'
     case 'replaceVoters':
     case 'cancel':
-      // Operators cancel what the voters asked for in their name.
+      // An operator's cancellation of an automatic request has no author either.
       return undefined
     default:
       return `the request has no author, and no automatic policy requests ${wish.kind}`
   }
 }
 
-/** A digest of all that a pass of levelling depends on. */
+/** Returns a digest of everything that a rebalance pass depends on. */
 function shapeOf({ epoch, members, moves }: RingRecord): string {
   if (moves.length > 0) return `moves at ${epoch}`
   const said = ({ hostId, state, tokens }: RecordMember): string =>
@@ -479,13 +523,18 @@ function shapeOf({ epoch, members, moves }: RingRecord): string {
   return shape
 }
 
-/** A voter asks whenever any member comes or goes. */
+/** Cached, because a voter needs the digest whenever any member goes up or down. */
 const shapes = new WeakMap<RingRecord['members'], string>()
 
-/** Answers by record: the proposer and each acceptor ask, and a pass over a large ring takes long. */
+/**
+ * Cached by record, because the proposer and each acceptor need the result, and a pass over a large
+ * ring is slow.
+ */
 const answers = new WeakMap<RingRecord, boolean>()
 
-/** Whether the ring is to be levelled automatically: it is uneven enough, and one pass helps enough. */
+/**
+ * Whether the ring is unbalanced enough for autoRebalance, and one pass would improve it enough.
+ */
 export function isWorthLevelling(record: RingRecord): boolean {
   const answer = answers.get(record) ?? judgeLevelling(record)
   answers.set(record, answer)
@@ -495,23 +544,25 @@ export function isWorthLevelling(record: RingRecord): boolean {
 function judgeLevelling(record: RingRecord): boolean {
   const { rebalanceAbove, rebalanceGain } = settingsIn(record.config)
   const pass = passOver(record, POLICY_BAR)
-  // Voters with earlier programs look at the fullest node of the whole ring alone.
+  // Voters of older versions consider only the fullest node of the whole ring.
   const isWorth = (hasFeature(record.features, 'rebalanceMustImprove') ? pass.evened : [pass]).some(
     ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
   )
   if (pass.moves.length === 0 || !isWorth) return false
-  // Without room in the record the pass would be refused, and the policy would ask again for ever.
+  // A pass that does not fit in the record would be rejected, and the rule would request it again
+  // forever.
   return judgeRebalance(record, 'autoRebalance', POLICY_BAR).kind !== 'refused'
 }
 
-/** It tells a death from one before a restart. */
+/** The generation distinguishes a failure from one before the node's last restart. */
 function generationOf(hostId: HostId, peers: Peers): number {
   return peers.identity(hostId)?.generation ?? 0
 }
 
 /**
- * The members that can be given up without loss, in order of host id: each of their ranges has a
- * majority of live replicas in every datacenter, as the planner demands. A member of any other range may hold the only copy of a row.
+ * Returns the members that can be removed without data loss, ordered by host ID. As the planner
+ * requires, each of their ranges must have a majority of live replicas in every datacenter.
+ * Otherwise the member may have the only replica of a row.
  *
  * @param hostIds members that have been down for long enough
  * @param down all members that are down

@@ -1,11 +1,12 @@
 /**
- * A voter of the ring: the acceptor of single-decree Paxos (Lamport, Paxos Made Simple, 2001). There is one instance for
- * each epoch, decided by the voters of the record before it and by nobody else, so that a change of voters needs no
- * joint mode.
+ * The ring voter's acceptor role in single-decree Paxos (Lamport, Paxos Made Simple, 2001). Each
+ * epoch is one Paxos instance, decided only by the voters of the previous record, so a change of
+ * voters needs no joint consensus.
  *
- * A vote is on the disk before any answer tells of it. While the disk refuses to store votes, the node takes part in no
- * ballot. A node whose disk was set back to an old copy has forgotten promises, and never votes again. To find that out,
- * members remember the most votes that each was seen to have stored, and a voter that restarts asks them before it votes.
+ * A vote is persisted before the reply is sent. While the disk fails to store votes, the node takes
+ * no part in ballots. A node whose disk was rolled back (a stale disk) has lost promises, and never
+ * votes again. To detect that, members remember the highest vote count seen from each voter, and a
+ * restarted voter checks with them before it votes.
  */
 import { assert } from '../../base/assert.js'
 import { type Millis, NEVER, type Ticket } from '../../base/machine.js'
@@ -29,7 +30,7 @@ import { majority, memberOf, type RingRecord, votersOf } from '../record/record.
 import type { RingOutbox } from '../ring-outbox.js'
 import type { Ballot, ChainBody } from './message.js'
 
-/** Whether `a` is the higher ballot: the round counts first, the host id only within one round. */
+/** Whether `a` is higher than `b`. Ballots are ordered by round, then by host ID. */
 export function outranks(a: Ballot, b: Ballot): boolean {
   return a.round === b.round ? a.by > b.by : a.round > b.round
 }
@@ -39,21 +40,23 @@ export function sameBallot(a: Ballot, b: Ballot): boolean {
 }
 
 /**
- * The ballot under which a proposer asks whether voters object to its value. Its round is the same, but its host id is
- * the lowest, so a voter that promised the real ballot accepts nothing in it. It answers with its objection, or that it
- * is bound to the real ballot, which here means that it has none. Programs of every version answer such a question, and
- * none stores anything.
+ * Returns the ballot for the validation round, in which voters may object to a value. It has the
+ * same round but the lowest host ID, so a voter that promised the real ballot cannot accept it. For
+ * example, after promising (3, A), a voter answers an accept for (3, lowest ID) either with an
+ * objection or with a nack that names (3, A), which means approval. Every version replies this way,
+ * and none stores anything.
  */
 export function questionOf({ round }: Ballot): Ballot {
   return { round, by: NOBODY_ASKED }
 }
 
-/** The vote as it is after a message; or `bound`: the voter has promised the higher ballot `by`. */
+/** The acceptor's new state, or a nack (`bound`) because it has promised the higher ballot `by`. */
 type Answer =
-  { readonly kind: 'given'; readonly vote: Vote } | { readonly kind: 'bound'; readonly by: Ballot }
+  | { readonly kind: 'given'; readonly vote: Vote }
+  | { readonly kind: 'bound'; readonly by: Ballot }
 
 // ANCHOR: promise
-/** Promises to take part in nothing lower. */
+/** Phase 1: promises to ignore lower ballots, unless a higher one is already promised. */
 export function promise(vote: Vote, ballot: Ballot): Answer {
   const { promised } = vote
   if (promised !== null && outranks(promised, ballot)) return { kind: 'bound', by: promised }
@@ -67,7 +70,7 @@ export function accept(vote: Vote, ballot: Ballot, value: Uint8Array): Answer {
   return { kind: 'given', vote: { ...promised.vote, accepted: { ballot, value } } }
 }
 
-/** Drops a value accepted before the ballot, once no earlier value can be chosen any more. */
+/** Drops a value accepted before `ballot`. Safe only once no earlier ballot can choose a value. */
 export function forget(vote: Vote, ballot: Ballot): Vote {
   const { accepted } = vote
   if (accepted === null || !outranks(ballot, accepted.ballot)) return vote
@@ -89,14 +92,17 @@ export function assertTransition(before: Vote, after: Vote): void {
   assert(isPromised, 'an acceptor accepts a value only in the ballot that it has promised')
 }
 
-/** An answer that waits until the vote is on the disk. */
+/** A reply that is held back until the vote is on disk. */
 interface Reply {
   readonly to: HostId
   readonly body: ChainBody
   readonly vote: Vote
 }
 
-/** Rounds of asking after which the answers of a majority are enough, without the other present voters. */
+/**
+ * After this many rounds of the stale-disk check, replies from a majority suffice, even if other
+ * voters that are up stay silent.
+ */
 const ROUNDS = 3
 
 export class RingVoter {
@@ -105,20 +111,20 @@ export class RingVoter {
   private readonly peers: Peers
 
   private vote: Vote
-  /** How many votes the disk has stored, over all epochs. */
+  /** How many votes have been persisted, over all epochs. */
   ballots: number
-  /** Whether this node never votes again, because its disk is an old copy. */
+  /** If set, this node never votes again. */
   private muted: boolean
-  /** By the write that they wait for; at most one for each proposer. */
+  /** By the write that they wait for. At most one per proposer. */
   private readonly replies = new Map<Ticket, Reply>()
 
   private readonly asking: Asking
-  /** Voters that have answered since the start; at most all of them. */
+  /** The voters that have answered the stale-disk check since startup. */
   private readonly answered = new Set<HostId>()
   private rounds = 0
-  /** Whether enough of them have not seen this node further on than its disk is. */
+  /** Whether enough voters have answered the stale-disk check at startup. */
   isChecked: boolean
-  /** Whether, since then, this node once had the latest record known to it on disk. */
+  /** Whether this node has had the latest known record on disk at some point since that check. */
   hasCaughtUp = false
 
   constructor(
@@ -133,22 +139,21 @@ export class RingVoter {
     this.vote = vote
     this.ballots = vote.ballots
     this.muted = muted
-    // A disk that never had a record cannot have forgotten a vote.
+    // A node that never had a record cannot have lost a vote.
     this.isChecked = record === null
     this.asking = new Asking(patience, this.isChecked ? NEVER : 0)
   }
 
-  /** Whether the disk takes votes, and is no old copy as far as is known. */
+  /** Whether the disk stores votes and is not known to be stale. */
   get votes(): boolean {
     return !this.muted && !this.outbox.refuses(ringKeys.vote)
   }
 
-  /** Whether the disk is an old copy. */
   get isMuted(): boolean {
     return this.muted
   }
 
-  // Ballots.
+  // Paxos messages.
 
   prepare(from: HostId, ballot: Ballot, epoch: number): void {
     const held = this.voteOn(epoch)
@@ -175,16 +180,18 @@ export class RingVoter {
     // `stored` relies on this order.
     for (const earlier of this.replies.keys())
       assert(earlier < ticket, 'replies are queued in the order of their writes')
-    // A proposer waits for the answer to its last message alone. While a disk hangs, ballots go on for hours.
+    // Keep only the latest reply per proposer, which is the only one that it waits for. Otherwise
+    // replies would pile up while a disk hangs for hours.
     for (const [earlier, reply] of this.replies) if (reply.to === to) this.replies.delete(earlier)
     this.replies.set(ticket, { to, body, vote })
   }
 
   /**
-   * The disk has taken the votes up to this write. Their answers are sent, unless the epoch was decided meanwhile:
-   * rounds begin anew with each epoch, so the answer would count for a ballot of the next one.
+   * Sends the replies for votes persisted up to write `upTo`, unless their epoch was decided
+   * meanwhile. Rounds restart with each epoch, so such a reply could be counted for a ballot of the
+   * next one.
    *
-   * @param deciding the epoch that is being decided now
+   * @param deciding the epoch that is currently being decided
    */
   stored(upTo: Ticket, deciding: number): void {
     for (const [ticket, { to, body, vote }] of this.replies) {
@@ -200,7 +207,10 @@ export class RingVoter {
     return this.votes && this.voteOn(epoch).accepted !== null
   }
 
-  /** Drops the value accepted before a ballot: the ballot showed that it was never chosen, nor will be. */
+  /**
+   * Drops the value accepted before `ballot`, which has shown that the value was not chosen and
+   * never will be.
+   */
   forget(ballot: Ballot, epoch: number): void {
     const held = this.voteOn(epoch)
     const vote = forget(held, ballot)
@@ -215,9 +225,12 @@ export class RingVoter {
     return this.outbox.persist(ringKeys.vote, voteBytes(vote))
   }
 
-  // Is the disk the last that this node wrote?
+  // Stale-disk detection.
 
-  /** Others remember this node at `told`. If its disk has less, that is an old copy. */
+  /**
+   * Stops voting if a peer has seen this node at a later epoch or higher vote count than its disk
+   * has.
+   */
   seen(told: Stored, held: number): void {
     if (told.epoch <= held && told.ballots <= this.ballots) return
     this.muteForGood(
@@ -226,7 +239,7 @@ export class RingVoter {
     )
   }
 
-  /** Never again, not even after a restart. */
+  /** The decision is persisted, so it survives restarts. */
   muteForGood(reason: string): void {
     if (this.muted) return
     this.muted = true
@@ -238,12 +251,18 @@ export class RingVoter {
     return this.asking.wakeAt
   }
 
-  /** A voter has answered, and would have said if it had seen this node further on. */
+  /**
+   * Counts a voter's reply. The voter would also have sent a `stale` message if it had seen this
+   * node further ahead.
+   */
   heard(by: HostId): void {
     if (!this.isChecked) this.answered.add(by)
   }
 
-  /** After a start, asks until all voters that are there have answered, or after a while a majority with this node. */
+  /**
+   * After startup, queries the other voters until a majority (including this node) has replied.
+   * Waits up to `ROUNDS` rounds for the remaining voters that are up.
+   */
   check({ record, digest }: EncodedRecord, now: Millis): void {
     if (this.isChecked) return
     const others = votersOf(record).filter(({ hostId }) => hostId !== this.self)
@@ -263,23 +282,24 @@ export class RingVoter {
   }
 }
 
-/** Least time between two writes of the memory: only a row of restarts could need a newer one. */
+/** Minimum time between writes. Only a rapid series of restarts could need fresher values. */
 const WRITE_EVERY: Millis = 1000
-/** Nodes outside the record that are remembered, before all of them are forgotten: they have no vote. */
+/** Once more non-members than this are tracked, all of them are dropped. They have no vote. */
 const STRANGERS_MAX = 1024
 
 type Stored = Pick<Sighting, 'epoch' | 'ballots'>
 
 /**
- * How much each voter was seen to have stored, at most. If it later shows less, its disk is an old copy, and it is told
- * so. The numbers are on disk too, for all witnesses may restart in between.
+ * The highest epoch and vote count seen from each voter. A voter that later reports less has a
+ * stale disk, and is notified. The values are persisted, because all observers may restart in
+ * between.
  */
 export class VoteMemory {
   private readonly outbox: RingOutbox
   /** Bounded by the members of the record and STRANGERS_MAX. */
   private readonly seen = new Map<HostId, Stored>()
   private written: Uint8Array = new Uint8Array(0)
-  /** Whether the memory may be ahead of the disk. */
+  /** Whether there may be changes that are not persisted yet. */
   private grown = false
   private writeAt: Millis = 0
 
@@ -302,7 +322,10 @@ export class VoteMemory {
     })
   }
 
-  /** What a member once had stored, if it names less now; undefined: its disk is no old copy. */
+  /**
+   * Returns the highest values seen from a member if it now reports less, which means that its disk
+   * is stale.
+   */
   forgot(hostId: HostId, says: Stored): Stored | undefined {
     const held = this.seen.get(hostId)
     const less = held !== undefined && (says.epoch < held.epoch || says.ballots < held.ballots)

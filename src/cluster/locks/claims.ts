@@ -1,21 +1,27 @@
 /**
- * The claims of one agent: callers on it want locks, and this file gets them. There are four steps.
+ * The lock proposer of one agent: acquires and releases locks for local callers, using
+ * single-register Paxos (CASPaxos) and a lease.
  *
- * - The agent keeps a session alive. Each voter hears a renewal five times in a ttl, and all locks of
- *   the agent are held under that one session.
- * - To take a lock it runs a ballot of Paxos on the lock's register. `prepare` asks the voters what the
- *   register says, and for their promise where the lock is free; `accept` proposes this agent as the
- *   holder. Once a majority has accepted, the lock is granted, and its token is the number of the ballot.
- *   To read one's own name in a register is no grant: only the acceptance of this very proposal is one.
- * - If another agent holds the lock, this one waits until a voter says that the lock is free. Meanwhile it
- *   asks the voters how long the holder has been silent. Once a majority has heard nothing for the whole
- *   ttl, it has them close the holder's session. Callers are told that the lock is held once the voters
- *   say that the session lasts: whoever tries only once would leave the lock of a dead holder untaken.
- * - To give a lock back it proposes that nobody holds it. The promise for that came with the grant. With
- *   the acceptance comes the next promise, so this agent can take the lock again without `prepare`.
+ * - Lease. The agent holds all its locks under one session, which it renews with every voter five
+ *   times
+ *   per TTL.
+ * - Acquire. `prepare` reads the lock's register and requests a promise if the lock is free;
+ *   `accept`
+ *   proposes this agent as the holder. Once a majority accepts, the lock is granted with the ballot as
+ *   its fencing token. Finding this agent's own name in a register is not a grant: only the acceptance
+ *   of the current proposal is.
+ * - Wait. If another agent holds the lock, the proposer waits until a voter reports it free, and
+ *   polls
+ *   the voters for the holder's remaining lease. Once the lease has expired on a majority, it asks the
+ *   voters to revoke (`close`) the session. Callers are notified that the lock is held only after the
+ *   voters confirm a live lease; otherwise a caller that tries once would give up on a dead holder's lock.
+ * - Release. The proposer proposes an empty holder. Unlike in basic Paxos, each acceptance includes
+ *   a
+ *   promise for the next ballot. For example, a grant in ballot 7 is released with `accept` in ballot 8
+ *   and acquired again with `accept` in ballot 9, both without `prepare`.
  *
- * If the session runs out, all locks are lost. Callers of one agent who want the same lock stand in
- * line, and the agent runs one ballot a name at a time, on behalf of the first of them.
+ * If the session expires, all locks are lost. Local callers that want the same lock form a queue,
+ * and the proposer runs one ballot per name at a time, on behalf of the first caller.
  */
 import { assert, known } from '../../base/assert.js'
 import { LinkedQueue } from '../../base/linked-queue.js'
@@ -31,102 +37,127 @@ import { backOff, DRIFT, ENDING, PARTING, sessionTtl, type Clock } from './times
 
 type State = Extract<LockAnswer, { readonly kind: 'state' }>
 
-/** Callers of one agent, over all names. */
+/** Maximum number of held and requested locks on one agent. */
 const CALLERS_MAX = 200_000
 /**
- * Only this many callers at the front of a line, the holder included, are told each new holder of the
- * lock. Otherwise each hand-over would cost as many events as callers wait.
+ * Only this many callers at the front of a queue, including the holder, are notified of each new
+ * holder. Otherwise every handover would emit one event per waiting caller.
  */
 export const NEAR = 8
 
-/** Most locks given back of which the next promise is remembered: fewer than the free registers of a voter. */
+/**
+ * Maximum number of released locks whose next promise is cached. Lower than the number of free
+ * registers that a voter keeps.
+ */
 const PROMISES_MAX = 1024
 
-/** Renewals in one ttl: three may be lost. With fewer the least ttl would leave no time for a pause of the agent. */
+/**
+ * With five renewals per TTL, three may be lost. With fewer, the minimum TTL would leave no room
+ * for a process pause.
+ */
 const RENEWALS = 5
-/** A renewal is sent again if no majority has answered it after a twentieth of the ttl. */
+/** A renewal is resent if no majority has acknowledged it within a twentieth of the TTL. */
 const HURRY = 20
-/** Callers that wait this long for a valid session are told that no majority answers. */
+/** Callers that wait this long for a valid session are notified that no majority is responding. */
 const SESSION_PATIENCE: Millis = 1000
-/** How long a session without locks is kept, in ttls: as a rule the next lock comes soon. */
+/**
+ * How long a session without locks is kept alive, in TTLs, because another request usually follows
+ * soon.
+ */
 const LINGER = 2
 
 /**
- * How long a ballot waits for answers before it begins again. The wait doubles with each ballot that too
- * few voters answered in time, since repeated questions would only burden slow voters.
+ * How long a ballot waits for replies before it is retried. The timeout doubles each time that too
+ * few voters reply, because retries would only add load to slow voters.
  */
 const PATIENCE: Millis = 300
 const PATIENCE_DOUBLINGS = 5
-/** Time between the tries of two agents that were told at once that a lock is free. */
+/** Offset between the attempts of agents that learn at the same time that a lock is free. */
 const APART: Millis = 15
-/** After this many ballots in a row without enough answers the callers are told: no majority. */
+/**
+ * After this many consecutive ballot timeouts, callers are notified that no majority is responding.
+ */
 const SILENT = 3
 
-/** How long a question about a session waits for answers before it is asked again. */
+/** How long a query about a holder's lease waits for replies before it is resent. */
 const SILENCE_PATIENCE: Millis = 500
-/** Time between the questions of agents that wait for the end of one session. */
+/** Jitter between the queries of agents that wait for the same lease to expire. */
 const SILENCE_APART: Millis = 20
-/** How long voters may take to say whether a session lasts, or to close it on their disks, before its locks count as held. */
+/**
+ * How long the voters may take to confirm a lease, or to persist its revocation, before its locks
+ * are reported as held.
+ */
 const DOUBT: Millis = 2000
 
 interface Caller extends LockClaim {
-  /** The token of its grant; 0 before it has one. */
+  /** The fencing token of this caller's grant, or 0 while it waits. */
   token: number
-  /** The reason for waiting that the caller was told last. */
+  /** The wait reason and holder token of the last notification, used to suppress duplicates. */
   told: string
 }
 
-/** The callers that want one lock. */
+/** The local callers that want one lock. */
 interface Queue {
-  /** The first holds the lock, or a ballot runs on its behalf. */
+  /** The first caller holds the lock, or a ballot is running on its behalf. */
   readonly line: LinkedQueue<number, Caller>
-  /** Callers that have not been told anything yet. */
+  /** Callers that have not received any notification yet. */
   readonly fresh: Map<number, Caller>
-  /** The reason for waiting that the other callers were told last. */
+  /** The wait reason last sent to the other callers. */
   why: Obstacle | undefined
 }
 
 type Rival = LockValue & { readonly holder: NonNullable<LockValue['holder']> }
 
-/** The ballots on one register, repeated until one succeeds. */
+/** A sequence of ballots on one register, retried until one succeeds. */
 interface Attempt {
   readonly name: string
-  /** The caller's note, where the lock is to be taken. */
+  /** The caller's note, if the attempt acquires the lock. */
   note: string
-  /** Whether a ballot was begun anew for another note. That is done once: callers may give up faster than disks write. */
+  /**
+   * Whether a ballot was restarted to change the note. That is done only once, because callers may
+   * cancel faster than disks write.
+   */
   isRenamed: boolean
-  /** The token of the grant that is given back, with all earlier ones of this agent; null: a lock is taken. */
+  /**
+   * For a release, the token of the grant to release, along with all earlier grants of this agent.
+   * Null for an acquisition.
+   */
   readonly returns: number | null
   /**
-   * wait: for the end of another grant, or, where there seems to be nothing to give back, for further answers. paused: the agent
-   * has no valid session to hold the lock under.
+   * `wait`: waiting for another agent's grant to end or, in a release that has found nothing to
+   * release, for more replies. `paused`: the agent has no valid session to hold the lock under.
    */
   phase: 'prepare' | 'accept' | 'wait' | 'paused'
   ballot: number
-  /** Whether the lock is known to be free: voters that still see a holder are to promise as well. */
+  /**
+   * Whether the lock is known to be free, so that voters must promise even if they still see a
+   * holder.
+   */
   insists: boolean
-  /** Answers to `prepare`, at most one a voter; likewise the next two, to `accept`. */
+  /**
+   * Replies to `prepare`, at most one per voter. The next two sets hold the replies to `accept`.
+   */
   readonly states: Map<HostId, State>
   readonly accepted: Set<HostId>
   readonly outranked: Set<HostId>
-  /** The grant of another agent whose end this attempt waits for. */
+  /** The grant of another agent that this attempt is waiting on. */
   rival: Rival | null
   proposed: LockValue | null
   /** A lease that a majority of the current acceptors had revoked before this ballot began. */
   revoked: SessionId | null
-  /** Failed ballots in a row. */
+  /** Consecutive failed ballots. */
   vain: number
-  /** Ballots in a row that too few voters answered. */
+  /** Consecutive ballots to which too few voters replied. */
   unanswered: number
-  /** All ballots of the attempt that too few voters of this committee answered in time. */
+  /** All ballots of this attempt that timed out in the current configuration. */
   late: number
   runAt: Millis
 }
 
-/** The result of an attempt, kept until the end of the step, when the callers are told. */
+/** The result of an attempt, buffered until the end of the step, when the callers are notified. */
 type Outcome =
   | { readonly kind: 'granted'; readonly name: string; readonly token: number }
-  /** The next caller may ask for the lock, after a pause where other agents wait too. */
+  /** The next local caller may request the lock, after a pause if other agents are waiting too. */
   | { readonly kind: 'returned'; readonly name: string; readonly pause: Millis }
   | {
       readonly kind: 'waiting'
@@ -137,9 +168,12 @@ type Outcome =
 
 export interface ClaimsOptions {
   readonly self: HostId
-  /** How long a session of this agent outlives the last renewal. */
+  /** How long a session of this agent stays valid after its last renewal. */
   readonly ttl: Millis
-  /** Whether the disk was new at the start: no earlier life of this agent has left clients at work. */
+  /**
+   * Whether the disk was empty at startup. If so, no clients of an earlier process can still be
+   * working under its locks.
+   */
   readonly isNew: boolean
   readonly random: Random
   readonly members: Clock
@@ -155,29 +189,32 @@ export class Claims {
   private readonly holders: LockHolders
   private seats: LockVoters | undefined
 
-  /** Callers by the number of their claim; at most CALLERS_MAX. */
+  /** Keyed by request ID; at most `CALLERS_MAX`. */
   private readonly callers = new Map<number, Caller>()
-  /** The same callers by the name of the lock; bounded by the callers. */
+  /** The same callers, keyed by lock name; bounded by the callers. */
   private readonly queues = new Map<string, Queue>()
-  /** Ballots by the name of the lock; bounded by the callers, and by the locks that voters want back. */
+  /** Keyed by lock name; bounded by the callers and by the orphaned grants that voters report. */
   private readonly attempts = new Map<string, Attempt>()
-  /** The registers of locks that this agent holds, by name; bounded by the callers. */
+  /**
+   * The register values of the locks that this agent holds, keyed by name; bounded by the callers.
+   */
   private readonly held = new Map<string, LockValue>()
-  /** Claims whose locks are on their way back, by name; bounded by the callers. */
+  /** The request ID of each lock that is being released, keyed by name; bounded by the callers. */
   private readonly returning = new Map<string, number>()
   /**
-   * By the name of a lock that this agent gave back, the ballot that a majority has promised it with that; at
-   * most PROMISES_MAX. If another agent has had the lock since, the voters refuse the ballot.
+   * For each released lock, the next ballot, which a majority promised when it accepted the
+   * release; at most `PROMISES_MAX`. If another agent has held the lock since, the voters reject
+   * that ballot.
    */
   private readonly promised = new Map<string, number>()
   /** Bounded by what one step causes. */
   private outcomes: Outcome[] = []
-  /** The highest ballot that this agent has heard of, over all names. */
+  /** The highest ballot that this agent has seen, across all locks. */
   private top = 0
   private runsAt: Millis = NEVER
-  /** Since when no caller has needed the session. */
+  /** When a caller last needed the session. */
   private idleSince: Millis = 0
-  /** The time at which callers are told that there is no majority, unless the session is valid by then. */
+  /** When callers are notified that there is no majority, unless the session is valid by then. */
   private leaseDue: Millis = NEVER
   private ended = false
 
@@ -196,12 +233,12 @@ export class Claims {
     return this.lease.id.generation
   }
 
-  /** Later than all sessions of this agent's present life: who ends it ends them all. */
+  /** A session ID above all sessions of the current generation, so that ending it ends them all. */
   get lastSession(): SessionId {
     return { ...this.lease.id, number: Number.MAX_SAFE_INTEGER }
   }
 
-  /** Until when the locks of this agent are held, unless the session is renewed; or until when they were. */
+  /** When this agent's lease expires unless it is renewed, or when it expired. */
   get heldUntil(): Millis {
     return this.lease.isOpen ? this.lease.until : this.lease.endedAt
   }
@@ -210,7 +247,7 @@ export class Claims {
     return Math.min(this.lease.wakeAt, this.holders.wakeAt, this.runsAt, this.leaseDue)
   }
 
-  /** Does what is due, and then tells the callers the results. */
+  /** Runs due timers, then notifies the callers of the results. */
   work(now: Millis): void {
     for (const name of this.holders.work(now)) this.askAgain(name, false, now)
     if (now >= this.runsAt) this.runBallots(now)
@@ -225,7 +262,7 @@ export class Claims {
       case 'renewed':
         return this.renewed(from, body, now)
       case 'answers':
-        // An answer to an earlier life of this agent counts for nothing.
+        // Ignore replies addressed to an earlier generation of this agent.
         if (body.life !== this.generation) return
         for (const answer of body.answers) this.answered(from, answer, now)
         return
@@ -247,9 +284,12 @@ export class Claims {
     }
   }
 
-  // ---- Callers ask, and give back ----
+  // ---- Acquire and release ----
 
-  /** @returns why no lock can be asked for */
+  /**
+   * Queues lock requests.
+   * @returns the reason if the whole batch is rejected
+   */
   acquire(claims: readonly LockClaim[], now: Millis): string | undefined {
     if (this.ended) return 'the agent is shutting down'
     if (this.callers.size + claims.length > CALLERS_MAX)
@@ -283,7 +323,7 @@ export class Claims {
     return undefined
   }
 
-  /** Begins to take a lock for the first in line. */
+  /** Starts acquiring a lock for the first caller in its queue. */
   private take(name: string, now: Millis, pauseFor: Millis = 0): void {
     const first = this.first(name)
     if (first === undefined || this.held.has(name)) return
@@ -291,7 +331,7 @@ export class Claims {
     this.lease.need(now)
     const isLeased = this.lease.isValid(now)
     if (!isLeased) this.awaitLease(now)
-    // The lock may be on its way back: the next caller's turn comes after that.
+    // A release may be in flight. The next caller is served when it completes.
     if (this.attempts.has(name)) return
     const attempt = this.begin(name, first.note, null)
     const ballot = this.promised.get(name)
@@ -303,7 +343,7 @@ export class Claims {
     }
   }
 
-  /** Gives up a claim, and gives back its lock where it has one. */
+  /** Cancels a request, and releases its lock if it was granted. */
   release(claim: number, now: Millis): void {
     const caller = this.callers.get(claim)
     if (caller === undefined) return
@@ -318,7 +358,10 @@ export class Claims {
     this.outbox.event({ kind: 'lock.released', claim })
   }
 
-  /** The first in line gave up before it had the lock: the ballot runs on for the next one. */
+  /**
+   * Continues the attempt for the next caller after the first one cancelled, or abandons it if the
+   * queue is empty.
+   */
   private passOn(name: string, now: Millis): void {
     const attempt = this.attempts.get(name)
     const next = this.first(name)
@@ -326,11 +369,14 @@ export class Claims {
     if (next !== undefined) return this.rename(attempt, next.note, now)
     this.stopWaiting(attempt)
     this.attempts.delete(name)
-    // Voters may still accept the grant that was proposed.
+    // Voters may still accept the grant that was already proposed.
     if (attempt.proposed !== null) this.disown(name, attempt.proposed.token, now)
   }
 
-  /** A grant that is proposed already has the note of a caller that is gone: the next ballot replaces it. */
+  /**
+   * Sets the note of an attempt. If a grant with the previous caller's note is already proposed, a
+   * new ballot replaces it.
+   */
   private rename(attempt: Attempt, note: string, now: Millis): void {
     const isWrong = attempt.phase === 'accept' && attempt.note !== note
     attempt.note = note
@@ -339,7 +385,10 @@ export class Claims {
     this.prepare(attempt, now)
   }
 
-  /** Gives back a lock that this agent holds: the promise of the next ballot came with the grant. */
+  /**
+   * Releases a held lock. Phase 1 is skipped, because the grant included a promise for the next
+   * ballot.
+   */
   private giveBack(name: string, now: Millis): void {
     const value = this.held.get(name)
     if (value === undefined) return
@@ -350,7 +399,7 @@ export class Claims {
     this.propose(attempt, { token, holder: null }, now)
   }
 
-  /** Gives back a grant that the registers may hold, although no caller has the lock. */
+  /** Releases a grant that the registers may contain although no local caller holds the lock. */
   private disown(name: string, token: number, now: Millis): void {
     this.prepare(this.begin(name, '', token), now)
   }
@@ -360,14 +409,14 @@ export class Claims {
   }
 
   private forget({ claim, name }: Caller): void {
-    const { line, fresh } = known(this.queues.get(name), 'the queue of a caller')
+    const { line, fresh } = known(this.queues.get(name), 'every caller is in a queue')
     this.callers.delete(claim)
     line.leave(claim)
     fresh.delete(claim)
     if (line.size === 0) this.queues.delete(name)
   }
 
-  // ---- A ballot ----
+  // ---- Ballots ----
 
   private begin(name: string, note: string, returns: number | null): Attempt {
     const attempt: Attempt = {
@@ -393,20 +442,21 @@ export class Claims {
     return attempt
   }
 
-  /** Phase 1 is over already: a majority promised this ballot when it accepted the one before. */
+  /** Skips phase 1: a majority promised this ballot when it accepted the previous one. */
   private usePromise(attempt: Attempt, ballot: number): void {
     attempt.ballot = ballot
     this.top = Math.max(this.top, ballot)
     this.promised.delete(attempt.name)
   }
 
-  /** Phase 1: what does the register say, and may this agent change it? */
+  /** Phase 1: reads the register and requests a promise for a new ballot. */
   private prepare(attempt: Attempt, now: Millis, insists = attempt.returns !== null): void {
     const { name, states, accepted, outranked } = attempt
     for (const heard of [states, accepted, outranked]) heard.clear()
     attempt.phase = 'prepare'
     attempt.insists = insists
-    // This saves a round trip. A lease that `judge` has noted may be newer, so it is kept.
+    // Recording a known revocation here saves a round trip. One recorded by `judge` may be newer,
+    // so it takes precedence.
     const rival = attempt.rival?.holder.session
     if (rival !== undefined && this.holders.isClosed(rival)) attempt.revoked ??= rival
     attempt.ballot = ++this.top
@@ -425,7 +475,7 @@ export class Claims {
       states.set(from, answer)
       if (states.size >= this.needed) this.judge(attempt, now)
     } else if (answer.kind === 'state' && phase === 'wait') {
-      // A slow voter may be the only one that has heard of a return.
+      // A slow voter may be the only one that has accepted a release.
       if (!this.mayLearnMore(attempt) && answer.at <= latestOf([...states.values()]).at) return
       states.set(from, answer)
       attempt.phase = 'prepare'
@@ -440,7 +490,10 @@ export class Claims {
     }
   }
 
-  /** A majority has said what its registers hold: the value of the latest ballot counts. */
+  /**
+   * Decides how to proceed once a majority has replied to `prepare`, based on the value with the
+   * highest accepted ballot.
+   */
   private judge(attempt: Attempt, now: Millis): void {
     attempt.unanswered = 0
     const { returns } = attempt
@@ -457,9 +510,9 @@ export class Claims {
       if (isEnding && value.holder !== null) this.holders.hurry(value.holder.session, now)
       return
     }
-    // Revocations prove that a lease has ended only if this configuration was still in charge after
-    // the last of them: a later one may have renewed the lease meanwhile. Promises for a ballot
-    // that began after the revocations prove that, so a takeover needs such a ballot.
+    // Revocations prove that a lease has ended only if this configuration was still current after
+    // the last of them, because a later configuration may have renewed the lease. Promises for a
+    // ballot that began after the revocations prove that, so a takeover needs such a ballot.
     const lease = value.holder?.session
     const isTakeover = lease !== undefined && lease.host !== this.self
     if (isTakeover && (attempt.revoked === null || !isSame(attempt.revoked, lease))) {
@@ -478,8 +531,9 @@ export class Claims {
   }
 
   /**
-   * Whether answers beyond the first majority count: no majority has the latest value, and some voter has not answered. Voters
-   * may have missed the returns of different grants. Who waits and who is asked for the lock have to see the same one then.
+   * Whether replies beyond the first majority can change the result: the latest value is not on a
+   * majority, and some voter has not replied. Voters may have missed the releases of different
+   * grants, and the waiter and the agent asked to release must then settle on the same grant.
    */
   private mayLearnMore(attempt: Attempt): boolean {
     const states = [...attempt.states.values()]
@@ -488,14 +542,15 @@ export class Claims {
     return agreeing < this.needed && states.length < this.voters.length
   }
 
-  /** Whether the lock is free to be taken, or still this agent's to be given back. */
+  /** Whether the lock can be acquired or, for a release, is still this agent's to release. */
   private mayChange(
     { name, returns }: Attempt,
     { token, holder }: LockValue,
     states: readonly State[],
   ): boolean {
     const isOwn = holder?.session.host === this.self
-    // What is free here is given back all the same: a voter that has not answered may have missed that, and keep others waiting.
+    // Release even a lock that looks free: a voter that has not replied may have missed the release
+    // and keep other agents waiting.
     if (holder === null) return true
     if (returns !== null) return isOwn && token <= returns && token !== this.held.get(name)?.token
     if (isOwn) return true
@@ -515,23 +570,25 @@ export class Claims {
     accepted.clear()
     outranked.clear()
     attempt.phase = 'accept'
-    // If the ballot fails, another agent may have the lock: the next one must not insist.
+    // If this ballot fails, another agent may hold the lock, so the next acquisition ballot must
+    // not be forced.
     attempt.insists = attempt.returns !== null
     if (attempt.returns === null) attempt.proposed = value
     this.runAt(attempt, now + this.patience(attempt))
     this.outbox.ask({ kind: 'accept', name, ballot, value })
   }
 
-  /** A majority has accepted. */
+  /** Completes an attempt whose proposal a majority has accepted. */
   private decided(attempt: Attempt, wanted: boolean, now: Millis): void {
     const { name, ballot, returns, proposed } = attempt
     assert(isQuorum(attempt.accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     if (returns !== null) {
       if (!wanted) this.remember(name, ballot + 1)
-      // The voters have told other waiting agents, which go first: this agent's next caller waits a little.
+      // The voters have notified other waiting agents. Delay the next local caller so that they go
+      // first.
       return this.returned(attempt, wanted ? APART : 0)
     }
-    // A grant to a session that has run out is void: the caller never hears of it.
+    // A grant to an expired session is void, and is not reported to the caller.
     if (!this.lease.isValid(now) || proposed === null) return pause(attempt)
     assert(proposed.token === ballot, 'the fencing token is the ballot that chose the grant')
     const isCurrent = proposed.holder !== null && isSame(proposed.holder.session, this.lease.id)
@@ -554,9 +611,12 @@ export class Claims {
     this.outcomes.push({ kind: 'returned', name, pause })
   }
 
-  // ---- A ballot that failed ----
+  // ---- Retries ----
 
-  /** Another agent has a higher ballot. After the first failure there is no pause: only the number was too low. */
+  /**
+   * Retries after losing to a higher ballot. The first retry is immediate, because the ballot
+   * number was probably just too low.
+   */
   private backOff(attempt: Attempt, now: Millis): void {
     const pause = attempt.vain === 0 ? 0 : this.random.between(0, backOff(attempt.vain))
     attempt.vain++
@@ -565,14 +625,14 @@ export class Claims {
     this.runAt(attempt, now + pause)
   }
 
-  /** The missing voters decide the ballot, and may be down: the next one begins soon. */
+  /** Retries soon, because the outcome depends on voters that have not replied and may be down. */
   private hurry(attempt: Attempt, now: Millis): void {
     const at = now + APART + this.random.between(0, backOff(attempt.vain))
     attempt.vain++
     this.runAt(attempt, Math.min(attempt.runAt, at))
   }
 
-  /** Sets when the attempt's next ballot begins, unless the present one succeeds before. */
+  /** Sets when the attempt's next ballot starts, unless the current one succeeds first. */
   private runAt(attempt: Attempt, at: Millis): void {
     attempt.runAt = at
     this.runsAt = Math.min(this.runsAt, at)
@@ -627,7 +687,10 @@ export class Claims {
     this.tellRival(name, now)
   }
 
-  /** Has the callers told that another agent holds the lock, unless its session may be over already. */
+  /**
+   * Notifies the callers that another agent holds the lock, unless that agent's lease may already
+   * have expired.
+   */
   private tellRival(name: string, now: Millis): void {
     const { phase, rival } = this.attempts.get(name) ?? {}
     if (phase !== 'wait' || !rival || this.holders.isInDoubt(rival.holder.session, now)) return
@@ -641,7 +704,10 @@ export class Claims {
     attempt.rival = null
   }
 
-  /** Reads the registers again, after a while of waiting. @param insists the holder's session is closed */
+  /**
+   * Reads the register again for a waiting attempt.
+   * @param insists whether the holder's session has been revoked
+   */
   private askAgain(name: string, insists: boolean, now: Millis): void {
     const attempt = this.attempts.get(name)
     if (attempt?.phase === 'wait') this.prepare(attempt, now, insists)
@@ -650,12 +716,12 @@ export class Claims {
   // ---- The session ----
 
   private renewed(from: HostId, body: BodyOf<'renewed'>, now: Millis): void {
-    // The locks of an earlier session are lost already: nothing is given back in its name.
+    // The locks of an earlier session are already lost, so there is nothing to release for it.
     if (!isSame(body.session, this.lease.id)) return
     if (this.lease.heard(from, body.sent, now))
       for (const attempt of this.attempts.values())
         if (attempt.phase === 'paused') this.prepare(attempt, now)
-    // Other agents wait for these locks. A grant that no caller here has is given back.
+    // Other agents are waiting for these locks. Release any grant that no local caller holds.
     for (const { name, token } of body.wanted)
       if (!this.attempts.has(name) && this.held.get(name)?.token !== token)
         this.disown(name, token, now)
@@ -675,7 +741,10 @@ export class Claims {
       for (const name of this.queues.keys()) this.tellWaiting(name, 'majority', null)
   }
 
-  /** Ends a session that has run out. Called before any message is heard, so that no late answer revives it. */
+  /**
+   * Ends the session if it has expired. Called before every message is handled, so that a late
+   * reply cannot revive the session.
+   */
   expire(now: Millis): void {
     if (this.lease.isOver(now)) this.lose('silence', now)
   }
@@ -690,7 +759,8 @@ export class Claims {
     }
     this.lease.begin(now, lost.length > 0 ? now + PARTING : now)
     if (this.attempts.size > 0) this.awaitLease(now)
-    // Locks on their way back count as returned: the voters free them with the session in any case.
+    // Releases in flight count as complete, because the voters free those locks with the session
+    // anyway.
     for (const name of this.returning.keys()) this.tellReturned(name)
     for (const name of lost) {
       const caller = this.first(name)
@@ -703,7 +773,7 @@ export class Claims {
     }
   }
 
-  /** A new committee: all ballots begin again, and locks that are held stay. */
+  /** Switches to a new voter configuration. All ballots restart, and held locks are kept. */
   seat(seats: LockVoters, now: Millis): void {
     const { seats: before } = this
     this.seats = seats
@@ -717,28 +787,37 @@ export class Claims {
     for (const attempt of this.attempts.values()) {
       attempt.rival = null
       attempt.revoked = null
-      // New voters answer nothing while they copy: whoever waits through many committees would grow ever more patient.
+      // New voters do not reply during state transfer. Without this reset, the timeout would grow
+      // with every reconfiguration.
       attempt.late = 0
       if (attempt.phase !== 'paused') this.prepare(attempt, now)
     }
     if (before === undefined) for (const name of this.queues.keys()) this.take(name, now)
   }
 
-  /** The agent has a new generation, after a start or once it was declared dead. */
+  /**
+   * Sets the agent's generation, which changes at startup and after the agent was declared dead.
+   */
   live(generation: number, now: Millis): void {
     if (generation === this.generation) return
-    // Voters end all sessions of an earlier generation as soon as they hear of the next one.
+    // Voters end all sessions of an earlier generation as soon as they see the next one.
     this.lose('silence', now)
     this.lease.live(generation)
   }
 
-  /** Ends all locks, because the agent begins anew under another host id. @returns the claims that wait for a lock */
+  /**
+   * Drops all locks, because the agent rejoins under a new host ID.
+   * @returns the requests that are still waiting
+   */
   resign(now: Millis): readonly LockClaim[] {
     this.lose('anew', now)
     return [...this.callers.values()].map(({ claim, name, note }) => ({ claim, name, note }))
   }
 
-  /** This agent is about to stop: its voters close the session at once, unless clients of the last one may be at work. */
+  /**
+   * Ends the session at shutdown. The voters are asked to revoke it at once, unless clients of the
+   * previous session may still be working.
+   */
   end(now: Millis): void {
     const isOpen = now >= this.lease.opensAt
     this.ended = true
@@ -746,7 +825,7 @@ export class Claims {
     this.lease.end(isOpen)
   }
 
-  // ---- What callers are told ----
+  // ---- Notifications to callers ----
 
   private tell(outcome: Outcome, now: Millis): void {
     const { name } = outcome
@@ -754,7 +833,7 @@ export class Claims {
       case 'granted': {
         const { token } = outcome
         const caller = this.first(name)
-        // The callers that wanted the lock have gone.
+        // All callers that wanted the lock have cancelled.
         if (caller === undefined) return this.giveBack(name, now)
         caller.token = token
         this.outbox.event({ kind: 'lock.granted', claim: caller.claim, name, token })
@@ -774,20 +853,26 @@ export class Claims {
     if (claim !== undefined) this.outbox.event({ kind: 'lock.released', claim })
   }
 
-  /** Tells the callers that stand in line behind another caller of this agent. */
+  /** Notifies the callers that are queued behind a local holder. */
   private tellHeld(name: string): void {
     const value = this.held.get(name)
     if (value !== undefined) this.tellWaiting(name, 'held', value)
   }
 
-  /** Tells the callers that stand in line behind one that cannot even ask for the lock. */
+  /**
+   * Notifies the queued callers if the lock cannot be requested because there is no ring or no
+   * majority.
+   */
   private tellStuck(name: string, now: Millis): void {
     if (this.seats === undefined) this.tellWaiting(name, 'ring', null)
     else if (this.queues.get(name)?.why === 'majority' && !this.lease.isValid(now))
       this.tellWaiting(name, 'majority', null)
   }
 
-  /** Tells the callers whose reason for waiting has changed; a new holder only those within NEAR. */
+  /**
+   * Notifies the callers whose wait reason has changed. If only the holder has changed, notifies
+   * just new callers and the first `NEAR`.
+   */
   private tellWaiting(name: string, why: Obstacle, value: LockValue | null): void {
     const queue = this.queues.get(name)
     if (queue === undefined) return
@@ -809,17 +894,17 @@ function latestOf(states: readonly State[]): State {
   return states.reduce((best, each) => (each.at > best.at ? each : best))
 }
 
-/** Stops the ballots of an attempt until the agent has a valid session. */
+/** Suspends an attempt until the agent has a valid session. */
 function pause(attempt: Attempt): void {
   attempt.phase = 'paused'
   attempt.runAt = NEVER
 }
 
 /**
- * The session of this agent, as the agent itself may trust in it: from the moment at which it sent
- * the newest renewal that a majority answered, for the ttl, less what clocks may differ by and the
- * time in which the work under its locks has to end. A session that has run out never comes back: the
- * next one has another number.
+ * The holder's side of a session. The lease starts when the newest renewal acknowledged by a
+ * majority was sent. It lasts for the TTL, minus the allowed clock drift and the time that
+ * protected work needs to stop. An expired session never becomes valid again; the next one has a
+ * new number.
  */
 export class Lease {
   private readonly outbox: LockOutbox
@@ -828,22 +913,26 @@ export class Lease {
   private generation = 0
   private number = 1
   /**
-   * No renewal is sent before. Voters end the last session as soon as they hear of this one, and work under its locks
-   * may still be ending: that of this agent, or of clients that its earlier life has left behind.
+   * Earliest time to send a renewal. Voters end the previous session as soon as they see this one,
+   * and work under its locks may still be stopping, either in this process or in clients of an
+   * earlier process.
    */
   opensAt: Millis
-  /** The end of the session unless it is renewed; 0 before a majority has answered. */
+  /** When the lease expires unless it is renewed; 0 until a majority has acknowledged a renewal. */
   until: Millis = 0
   endedAt: Millis = 0
-  /** When the newest renewal that each voter answered was sent; bounded by the committee. */
+  /**
+   * For each voter, the send time of the newest renewal that it acknowledged; bounded by the
+   * voters.
+   */
   private answered = new Map<HostId, Millis>()
   private renewAt: Millis = NEVER
   private sent: Millis = 0
-  /** The committee; at most five. */
+  /** The current voters; at most five. */
   private voters: readonly HostId[] = []
   /**
-   * Acceptors that are leaving the configuration. They do not answer renewals, but need the write
-   * count in them to detect a stale disk before they transfer their state.
+   * Acceptors that are leaving the configuration. They do not acknowledge renewals, but need the
+   * write count in each renewal to detect a stale disk before they transfer their state.
    */
   departing: readonly HostId[] = []
 
@@ -863,7 +952,7 @@ export class Lease {
     return Math.min(this.renewAt, this.isOpen ? this.until : NEVER)
   }
 
-  /** Whether a majority has answered a renewal of it. */
+  /** Whether a majority has acknowledged a renewal of the current session. */
   get isOpen(): boolean {
     return this.until > 0
   }
@@ -872,7 +961,7 @@ export class Lease {
     return now < this.until
   }
 
-  /** Whether the session was valid and has run out. */
+  /** Whether the session was valid and has since expired. */
   isOver(now: Millis): boolean {
     return this.isOpen && now >= this.until
   }
@@ -881,24 +970,26 @@ export class Lease {
     this.generation = generation
   }
 
-  /** A caller needs the session: it is renewed from now on. */
   need(now: Millis): void {
     if (this.renewAt === NEVER) this.renewAt = Math.max(now, this.opensAt)
   }
 
-  /** No caller needs the session: it is renewed no more, and runs out. */
+  /** Lets the session expire, because no caller needs it. */
   rest(): void {
     this.renewAt = NEVER
   }
 
-  /** A new committee, which must answer a renewal before the session runs out. */
+  /** Switches to new voters, which must acknowledge a renewal before the lease expires. */
   seat(voters: readonly HostId[], now: Millis): void {
     this.voters = voters
     this.answered = new Map()
     if (this.renewAt !== NEVER) this.renewAt = Math.max(now, this.opensAt)
   }
 
-  /** Begins the next session; the locks of the last one are lost. @param opensAt when voters may hear of it */
+  /**
+   * Starts the next session. The locks of the previous one are lost.
+   * @param opensAt earliest time to send the first renewal
+   */
   begin(now: Millis, opensAt: Millis): void {
     if (this.isOpen) this.endedAt = Math.min(now, this.until)
     this.number++
@@ -917,7 +1008,10 @@ export class Lease {
   }
 
   // ANCHOR: heard
-  /** A voter has answered a renewal of it. @returns whether it became valid by that */
+  /**
+   * Handles a voter's acknowledgement of a renewal.
+   * @returns whether the lease has just become valid
+   */
   heard(from: HostId, sent: Millis, now: Millis): boolean {
     if (this.isOver(now)) return false
     this.answered.set(from, Math.max(this.answered.get(from) ?? 0, sent))
@@ -933,9 +1027,10 @@ export class Lease {
   // ANCHOR_END: heard
 
   /**
-   * This agent stops, and never renews again: voters may hear of the end late, and would close a session that has locks by then.
+   * Stops renewing for good. The `end` message may arrive late, and would otherwise revoke a
+   * session that holds locks by then.
    *
-   * @param closes whether the voters are asked to close the session, and all before it, at once
+   * @param closes whether to ask the voters to revoke this session and all earlier ones at once
    */
   end(closes: boolean): void {
     if (closes)
@@ -946,31 +1041,36 @@ export class Lease {
   }
 }
 
-/** A session of another agent, with the locks of it that this agent waits for. */
+/** The session of another agent, with those of its locks that this agent is waiting for. */
 interface Holder {
   readonly session: SessionId
   readonly names: Set<string>
   readonly since: Millis
-  /** When the session ends by each voter's clock, unless it is renewed; bounded by the committee. */
+  /**
+   * When the lease expires according to each voter, unless it is renewed; bounded by the voters.
+   */
   readonly overAt: Map<HostId, Millis>
-  /** Voters that have answered the last question with: its ttl is over. */
+  /** Voters that reported the lease as expired in reply to the last query. */
   readonly expired: Set<HostId>
-  /** Voters that have closed the session: for good, as long as their committee sits. */
+  /** Voters that have revoked the session. A revocation is permanent within a configuration. */
   readonly closed: Set<HostId>
-  /** The pause before the voters are asked anew, where one of them has closed the session. */
+  /** Delay before the next query once one voter has revoked the session. */
   pause: Millis
-  /** Whether the voters were asked to close the session; they have until `askAt` to answer. */
+  /** Whether the last query asked the voters to revoke the session. */
   closing: boolean
   askAt: Millis
 }
 
-/** The sessions that hold locks which this agent waits for, and for how long the voters have not heard them. */
+/**
+ * Tracks the leases of the agents whose locks this agent is waiting for, and has the voters revoke
+ * those that expire.
+ */
 export class LockHolders {
   private readonly outbox: LockOutbox
   private readonly random: Random
-  /** By session; bounded by the members, since each has one session at a time. */
+  /** Keyed by session; bounded by the members, since each has one session at a time. */
   private readonly holders = new Map<string, Holder>()
-  /** The committee; at most five. */
+  /** The current voters; at most five. */
   private voters: readonly HostId[] = []
   private askAt: Millis = NEVER
 
@@ -983,7 +1083,7 @@ export class LockHolders {
     return this.askAt
   }
 
-  /** A new committee: the answers of the former one count no more. */
+  /** Switches to new voters, and discards the replies of the previous ones. */
   seat(voters: readonly HostId[]): void {
     this.voters = voters
     this.holders.clear()
@@ -1009,8 +1109,9 @@ export class LockHolders {
   }
 
   /**
-   * One voter has closed the session, so the others may have as well: a host that ends tells all of them. They are asked
-   * soon, and less and less often, for that one may be wrong.
+   * Called when one voter has revoked the session. The others probably have too, because an agent
+   * that shuts down notifies all voters. Queries them soon, with exponential backoff in case that
+   * voter is the only one.
    */
   hurry(session: SessionId, now: Millis): void {
     const holder = this.holders.get(keyOf(session))
@@ -1031,7 +1132,10 @@ export class LockHolders {
     return holder !== undefined && holder.closed.size >= majority(this.voters.length)
   }
 
-  /** Whether the session may be over: a majority has not said yet that it lasts, or has yet to close it. */
+  /**
+   * Whether the lease may have expired: a majority has not yet confirmed that it is alive, or has
+   * yet to revoke it.
+   */
   isInDoubt(session: SessionId, now: Millis): boolean {
     const holder = this.holders.get(keyOf(session))
     if (holder === undefined) return false
@@ -1039,19 +1143,22 @@ export class LockHolders {
     return over <= now && now < over + DOUBT
   }
 
-  /** The locks of the session that this agent waits for. */
+  /** Returns the session's locks that this agent is waiting for. */
   namesOf(session: SessionId): readonly string[] {
     return [...(this.holders.get(keyOf(session))?.names ?? [])]
   }
 
-  /** @returns names of locks whose registers are to be read again, after a while of waiting */
+  /**
+   * Sends the queries that are due.
+   * @returns the names of the locks whose registers should be read again
+   */
   work(now: Millis): readonly string[] {
     if (now < this.askAt) return []
     const due: string[] = []
     this.askAt = NEVER
     for (const holder of this.holders.values()) {
       if (now >= holder.askAt) {
-        // Before the first question the registers were read a moment ago.
+        // At the first query, the registers have only just been read.
         if (now > holder.since) due.push(...holder.names)
         this.ask(holder, now)
       }
@@ -1060,13 +1167,17 @@ export class LockHolders {
     return due
   }
 
-  /** @returns what a majority says by now, if that is news: its locks may be taken, or it lasts */
+  /**
+   * Handles a voter's report of the time left on a lease.
+   * @returns 'closed' if a majority has revoked the session, 'lasts' if a majority has just
+   *   confirmed that it is alive, otherwise undefined
+   */
   hear(from: HostId, said: BodyOf<'silence'>, now: Millis): 'closed' | 'lasts' | undefined {
     const { session, close, left } = said
     const holder = this.holders.get(keyOf(session))
     if (holder === undefined) return undefined
     const wasInDoubt = this.isInDoubt(session, now)
-    // What is over stays over since the first answer that said so.
+    // For an expired lease, keep the earliest expiry time reported.
     holder.overAt.set(from, left > 0 ? now + left : Math.min(holder.overAt.get(from) ?? now, now))
     if (left === 0) holder.expired.add(from)
     if (close && left === 0) holder.closed.add(from)
@@ -1075,7 +1186,8 @@ export class LockHolders {
     if (over === undefined) return undefined
     if (over > now) holder.askAt = over + this.random.between(0, SILENCE_APART)
     else if (this.hasExpired(holder) && !holder.closing) holder.askAt = now
-    // Others have not answered, and may be down: this voter may be needed for a majority.
+    // Voters that have not replied may be down, so this voter's expiry may be needed for a
+    // majority.
     else if (left > 0) holder.askAt = Math.min(holder.askAt, now + left)
     this.askAt = Math.min(this.askAt, holder.askAt)
     return wasInDoubt && over > now ? 'lasts' : undefined
@@ -1091,14 +1203,15 @@ export class LockHolders {
   }
 
   /**
-   * Whether the voters may be asked to close the session. A single one that does not hear a living holder would close it
-   * for good, and the holder could not do without any of the others.
+   * Whether the lease has expired on a majority, so that revocation may be requested. Otherwise one
+   * voter cut off from a live holder would revoke the session for good, and the holder could then
+   * tolerate fewer failures.
    */
   private hasExpired({ expired }: Holder): boolean {
     return expired.size >= majority(this.voters.length)
   }
 
-  /** When the session ends for a majority; undefined before that many voters have answered. */
+  /** Returns when the lease expires on a majority, or undefined until a majority has replied. */
   private overAt({ overAt }: Holder): Millis | undefined {
     const times = [...overAt.values()].sort((a, b) => a - b)
     return times[majority(this.voters.length) - 1]

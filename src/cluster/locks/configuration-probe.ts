@@ -20,7 +20,7 @@ export class ConfigurationProbe {
   private readonly outbox: LockOutbox
   /** The configuration that is being probed. */
   private probed: LockVoters | undefined
-  /** Its acceptors that have replied from within it. */
+  /** The acceptors that have replied that they are still in the probed configuration. */
   private readonly replies = new Set<HostId>()
   private rounds = 0
   /** The epoch of the first configuration that was confirmed to be the latest one. */

@@ -1,11 +1,13 @@
 /**
- * Carries messages of any size by datagrams, for what has to go on while many packets are lost. TCP sends a lost packet
- * again after a fifth of a second at the earliest, waits twice as long each time, and holds up all that comes behind it.
+ * A reliable transport for messages of any size over datagrams, for traffic that must keep flowing
+ * under heavy packet loss. TCP retransmits after 200 ms at the earliest, doubles that delay each
+ * time, and blocks everything behind the lost packet.
  *
- * Each message is cut into fragments. The receiver answers every one with a receipt that says what it has by now.
- * Fragments have the number of their sending, as packets of QUIC (RFC 9002) do: what was sent before one that has
- * arrived, and is missing, is lost, and goes again at once. Only where no receipt comes at all does the sender wait, a
- * little longer than a round trip.
+ * Each message is split into fragments, and the receiver acknowledges every fragment with a bitmap
+ * of those it has. As in QUIC (RFC 9002), every transmission has its own packet number: a missing
+ * fragment that was sent before an acknowledged one is considered lost and is retransmitted at
+ * once. The sender relies on a timeout, slightly longer than a round trip, only if no
+ * acknowledgement arrives at all.
  */
 import { blob, checked, encoded, headed, parse, rest, struct } from '../../base/codec.js'
 import { u48, varint, type Infer } from '../../base/codec.js'
@@ -14,20 +16,21 @@ import type { Random } from '../../base/random.js'
 import { MARK } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
 
-/** Behind the mark of the locks. */
+/** Datagram types: the byte that follows the magic number of the lock protocol. */
 const FRAGMENT = 2
 const RECEIPT = 3
 
-/** Most fragments of one message: the largest that fits into a frame, in the smallest datagrams. */
+/**
+ * Enough fragments for the largest message that fits in a frame, split into the smallest datagrams.
+ */
 const FRAGMENTS_MAX = 4096
-/** Bytes of a fragment beside its part of the message. */
 const HEAD_BYTES = 24
 
 const Fragment = headed(
   [MARK, FRAGMENT],
   struct({
     message: u48,
-    /** Counts what was sent of the message, repeated fragments too. */
+    /** The packet number: counts the transmissions for this message, including retransmissions. */
     sending: varint,
     place: varint,
     of: checked(varint, (read) => read > 0 && read <= FRAGMENTS_MAX),
@@ -39,9 +42,9 @@ const Receipt = headed(
   [MARK, RECEIPT],
   struct({
     message: u48,
-    /** The sending that is answered. */
+    /** The packet number that is acknowledged. */
     sending: varint,
-    /** A bit for each fragment, set for those that have arrived; empty once all have. */
+    /** A bitmap of the fragments that have arrived. Empty once all have. */
     has: blob(FRAGMENTS_MAX / 8),
   }),
 )
@@ -51,7 +54,7 @@ const NOTHING = new Uint8Array(0)
 
 export type FragmentOrReceipt = Infer<typeof Fragment> | Receipt
 
-/** Whether a message of the locks is a fragment or a receipt of one. */
+/** Whether a datagram of the lock protocol is a fragment or an acknowledgement. */
 export function isFragment(bytes: Uint8Array): boolean {
   return bytes[1] === FRAGMENT || bytes[1] === RECEIPT
 }
@@ -60,27 +63,36 @@ export function readFragment(bytes: Uint8Array): FragmentOrReceipt | undefined {
   return bytes[1] === FRAGMENT ? parse(Fragment, bytes) : parse(Receipt, bytes)
 }
 
-/** Most fragments of a message under way: more would overflow the buffers of a receiver. */
+/** Maximum fragments of one message in flight. More would overflow the receiver's buffers. */
 const WINDOW = 32
-/** Most messages that are sent at a time, and most whose fragments are collected; the oldest gives way. */
+/** Maximum number of outgoing messages, and of partly received ones. The oldest is evicted. */
 const MESSAGES_MAX = 512
-/** Most bytes of messages whose fragments are collected. */
+/** Maximum total size of the partly received messages. */
 const BYTES_MAX = 8 * 1024 * 1024
-/** Most messages that are known to have arrived. An earlier one that came again would be heard twice, which is harmless. */
+/**
+ * Maximum number of delivered messages remembered for deduplication. An older duplicate would be
+ * delivered twice, which is harmless.
+ */
 const ARRIVED_MAX = 1024
-/** After this time whoever has asked asks again. */
+/** A message is abandoned after this time, because the layer above retries by then. */
 const PATIENCE: Millis = 3000
-/** The shortest wait for a receipt beyond the round trip: a process may be busy for so long. */
+/**
+ * Added to the round trip in the retransmission timeout, because the receiver may be busy for this
+ * long.
+ */
 const BUSY: Millis = 5
-/** The round trip to a peer that has sent no receipt yet. */
+/** The round-trip time assumed for a peer that has not acknowledged anything yet. */
 const FIRST_TRIP: Millis = 20
-/** So often in a row receipts may be missing by chance, though many packets are lost. */
+/**
+ * Under heavy packet loss this many consecutive timeouts can happen by chance, so backoff starts
+ * only after them.
+ */
 const UNLUCKY = 3
-/** How often the wait for a receipt doubles after that. */
+/** Maximum number of times that the retransmission timeout doubles. */
 const DOUBLINGS = 3
-/** The share of a new round trip in the mean, as in TCP (RFC 6298). */
+/** The weight of a new sample in the smoothed round-trip time, as in TCP (RFC 6298). */
 const SHARE = 1 / 8
-/** Most peers whose round trip is known. */
+/** Maximum number of peers whose round-trip time is tracked. */
 const PEERS_MAX = 1024
 
 interface Part {
@@ -92,11 +104,14 @@ interface Outgoing {
   readonly number: number
   readonly to: Address
   readonly of: number
-  /** The parts that have not arrived, by place; at most FRAGMENTS_MAX. */
+  /** Unacknowledged fragments, keyed by index; at most `FRAGMENTS_MAX`. */
   readonly parts: Map<number, Part>
-  /** When each sending was, the first one first; bounded by what is sent within PATIENCE. */
+  /**
+   * The send time of each packet, in order of packet number; bounded by what is sent within
+   * `PATIENCE`.
+   */
   readonly sendings: Millis[]
-  /** How often no receipt came in time, since the last one. */
+  /** Retransmission timeouts since the last acknowledgement. */
   silences: number
   readonly endsAt: Millis
   againAt: Millis
@@ -110,22 +125,25 @@ interface Incoming {
 
 export class Fragments {
   private readonly outbox: LockOutbox
-  /** Most bytes of a message in one datagram. */
+  /** Maximum bytes of a message that fit in one datagram. */
   private readonly most: number
-  /** The number of the last message. It begins anywhere, so that a peer takes none for one of an earlier life. */
+  /**
+   * Starts at a random value, so that peers do not mistake new messages for duplicates from before
+   * a restart.
+   */
   private last: number
-  /** By number; at most MESSAGES_MAX. */
+  /** Keyed by message ID; at most `MESSAGES_MAX`. */
   private readonly outgoing = new Map<number, Outgoing>()
-  /** By sender and number, the oldest first; at most MESSAGES_MAX, and BYTES_MAX. */
+  /** Keyed by sender and message ID, oldest first; at most `MESSAGES_MAX` and `BYTES_MAX`. */
   private readonly incoming = new Map<string, Incoming>()
   private size = 0
-  /** By sender and number, the oldest first; at most ARRIVED_MAX. */
+  /** Sender and ID of the delivered messages, oldest first; at most `ARRIVED_MAX`. */
   private readonly arrived = new Set<string>()
-  /** The mean round trip to each peer; at most PEERS_MAX. */
+  /** The smoothed round-trip time to each peer; at most `PEERS_MAX`. */
   private readonly trips = new Map<Address, Millis>()
   wakeAt: Millis = NEVER
 
-  /** @param datagram most bytes of a datagram */
+  /** @param datagram maximum size of a datagram, in bytes */
   constructor(outbox: LockOutbox, datagram: number, random: Random) {
     this.outbox = outbox
     this.most = datagram - HEAD_BYTES
@@ -144,7 +162,7 @@ export class Fragments {
     this.proceed(outgoing, 0, now)
   }
 
-  /** Sends again what no receipt came for. */
+  /** Retransmits messages whose acknowledgement is overdue, and drops expired ones. */
   work(now: Millis): void {
     if (now < this.wakeAt) return
     this.wakeAt = NEVER
@@ -152,7 +170,7 @@ export class Fragments {
       if (now >= message.endsAt) this.outgoing.delete(message.number)
       else if (now < message.againAt) this.wakeAt = Math.min(this.wakeAt, message.againAt)
       else {
-        // One is enough: its receipt says what else is lost.
+        // Resending one fragment is enough: its acknowledgement shows which others are lost.
         const [first] = message.parts
         message.silences++
         if (first !== undefined) this.put(message, ...first, now)
@@ -161,7 +179,10 @@ export class Fragments {
     }
   }
 
-  /** @returns the message that is complete by this fragment, if one is */
+  /**
+   * Handles a fragment or an acknowledgement.
+   * @returns the reassembled message, if this fragment completes one
+   */
   hear(from: Address, heard: FragmentOrReceipt, now: Millis): Uint8Array | undefined {
     if ('has' in heard) {
       this.confirmed(heard, now)
@@ -201,12 +222,16 @@ export class Fragments {
     this.incoming.delete(key)
   }
 
-  /** A receipt has come: what it lacks of all that was sent before it is lost. */
+  /**
+   * Handles an acknowledgement. Fragments that were sent before the acknowledged packet and are
+   * still missing are lost.
+   */
   private confirmed({ message: number, sending, has }: Receipt, now: Millis): void {
     const message = this.outgoing.get(number)
     if (message === undefined) return
     const { parts, to, sendings } = message
-    // Also where the part was sent again meanwhile: else a trip that is longer than the wait is never learnt.
+    // Take the sample even if the fragment was retransmitted since. Otherwise a round trip longer
+    // than the timeout would never be measured.
     const sentAt = sendings[sending - 1]
     if (sentAt !== undefined) this.took(to, now - sentAt)
     for (const place of parts.keys()) if (has.length === 0 || isSet(has, place)) parts.delete(place)
@@ -215,7 +240,10 @@ export class Fragments {
     else this.proceed(message, sending, now)
   }
 
-  /** Sends what is lost, and as much of the rest as may be under way. @param before what was sent before this is lost */
+  /**
+   * Retransmits lost fragments, and sends new ones as far as the window allows.
+   * @param before unacknowledged packets with a lower number are lost
+   */
   private proceed(message: Outgoing, before: number, now: Millis): void {
     let left = WINDOW
     for (const [place, part] of message.parts) {

@@ -1,6 +1,6 @@
 /**
- * Collects the messages, writes and events of one step. Questions to the voters are sent together, and so
- * are the answers to one agent.
+ * Collects the messages, disk writes and events of one step, so that requests to the voters and
+ * replies to one agent can be batched.
  */
 import type { Address, Effect, Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -8,8 +8,9 @@ import type { LockEvent } from './lock-event.js'
 import type { LockAnswer, LockAsk, LockBody } from './lock-message.js'
 
 /**
- * How a message travels: by the stream, or by a datagram that may be lost. Fragments are datagrams too, which are sent
- * until they have arrived, and suit what others wait for.
+ * How a message is sent: over the stream, as one datagram that may be lost, or as fragments.
+ * Fragments are datagrams that are retransmitted until acknowledged, and suit latency-sensitive
+ * messages.
  */
 export type LetterWay = 'stream' | 'datagram' | 'fragments'
 
@@ -21,7 +22,7 @@ export interface Letter {
   readonly since?: number
 }
 
-/** An agent in one of its lives, by its generation. */
+/** The sender of a request: an agent, its generation, and the transport to reply on. */
 export interface Asker {
   readonly host: HostId
   readonly life: number
@@ -29,18 +30,18 @@ export interface Asker {
 }
 
 export interface Drained {
-  /** Questions to every voter. */
+  /** Requests to broadcast to every voter. */
   readonly asks: readonly LockAsk[]
   readonly letters: readonly Letter[]
   readonly effects: readonly Effect<LockEvent>[]
 }
 
 export class LockOutbox {
-  /** Questions to every voter; bounded by what one step causes, like the next two. */
+  /** Requests to every voter; bounded by what one step produces. */
   private asks: LockAsk[] = []
-  /** Messages to single nodes; bounded likewise. */
+  /** Messages to single nodes; bounded by what one step produces. */
   private letters: Letter[] = []
-  /** Writes and events; bounded likewise. */
+  /** Disk writes, datagrams and events; bounded by what one step produces. */
   private effects: Effect<LockEvent>[] = []
   private tickets: Ticket = 0
 
@@ -60,7 +61,7 @@ export class LockOutbox {
     this.letters.push({ to, body: { kind: 'copy', after: '' }, via: 'stream', since: 0 })
   }
 
-  /** Answers the way the question came. */
+  /** Replies over the transport on which the request arrived. */
   answer({ host, life, via }: Asker, answers: readonly LockAnswer[]): void {
     if (answers.length > 0) this.say(host, { kind: 'answers', life, answers }, via)
   }
@@ -69,7 +70,7 @@ export class LockOutbox {
     this.effects.push({ kind: 'send', to, bytes })
   }
 
-  /** @param bytes null deletes */
+  /** @param bytes null deletes the key */
   persist(key: string, bytes: Uint8Array | null): Ticket {
     const ticket = ++this.tickets
     this.effects.push({ kind: 'persist', ticket, key, bytes })

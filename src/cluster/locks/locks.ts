@@ -1,7 +1,8 @@
 /**
- * Locks on one node. `claims.ts` gets locks for callers on this agent. If the ring record makes the node
- * a lock voter, `voter.ts` keeps registers for the whole cluster. This file gives each message to one of
- * them, writes the heads, and ends each step.
+ * The lock subsystem of one node. `claims.ts` is the proposer, which acquires locks for local
+ * callers. `voter.ts` is the acceptor, which stores registers for the whole cluster if the ring
+ * record makes this node a lock voter. This file dispatches incoming messages to them, adds headers
+ * to outgoing ones, and collects the effects of each step.
  */
 import { NEVER } from '../../base/machine.js'
 import type { Address, Effect, Millis, Ticket } from '../../base/machine.js'
@@ -24,20 +25,23 @@ import { DRIFT, quietFor } from './times.js'
 import { Voter, type VoterMembers, type VoterOptions } from './voter.js'
 
 export interface LocksOptions extends VoterOptions, ClaimsOptions {
-  /** The longest ttl that agents usually have: that of earlier releases where absent. */
+  /** The longest TTL that agents are assumed to use. Defaults to the TTL of older releases. */
   readonly usualTtl?: Millis | undefined
-  /** Most bytes of a datagram. */
+  /** Maximum size of a datagram, in bytes. */
   readonly datagram: number
   readonly members: LockMembers
 }
 
 export interface LockMembers extends VoterMembers {
   addressOf(hostId: HostId): Address | undefined
-  /** Whether a member takes part, as far as is known here. */
+  /** Whether a member is present in the cluster, according to the local view. */
   isPresent(hostId: HostId): boolean
 }
 
-/** The epoch of a record that seats later voters than this node knows, and a node that has it. */
+/**
+ * The epoch of a ring record with a newer voter configuration than this node has, and a node that
+ * has that record.
+ */
 interface Later {
   readonly epoch: number
   readonly by: HostId
@@ -48,22 +52,25 @@ export interface LastWord {
   readonly bytes: Uint8Array
 }
 
-/** The part of a node in keeping the locks of the cluster. */
+/** A node's status as a lock voter. */
 export interface LockStanding {
-  /** Whether the node is a lock voter and answers. */
+  /** Whether the node is a lock voter and is responding to requests. */
   readonly votes: boolean
-  /** Whether it is a lock voter with a stale disk. It then votes only in a later configuration. */
+  /**
+   * Whether the node is a lock voter with a stale disk. It then votes only in a later
+   * configuration.
+   */
   readonly muted: boolean
 }
 
-/** Hexadecimal digits of the cluster's id in each message: 48 bits. */
+/** Each message carries this prefix of the cluster ID: 48 bits. */
 const CLUSTER_DIGITS = 12
-/** Questions in one message: with the longest names and notes they fit in a frame. */
+/** This many requests fit in a frame even with the longest names and notes. */
 const TOGETHER = 1000
 
 /**
- * Messages of a voter, whose heads count the writes that this voter has stored. The head of any other
- * message counts those of the receiver, as far as the sender has heard of them.
+ * The messages that voters send. Their header carries the sender's write count; the header of any
+ * other message carries the highest write count that the sender has seen from the receiver.
  */
 const OF_VOTERS: readonly LockBody['kind'][] = [
   'renewed',
@@ -90,9 +97,9 @@ export class Locks {
   private features = 0
   private seats: LockVoters | undefined
   private cluster = 0
-  /** What `takeNews` gave last. */
+  /** The last result of `takeNews`, so that it is not reported twice. */
   private told = ''
-  /** The most writes that each voter was heard to have stored; bounded by the voters of two committees. */
+  /** The highest write count seen from each voter; bounded by the voters of two configurations. */
   private readonly writes = new Map<HostId, number>()
 
   constructor(options: LocksOptions, now: Millis) {
@@ -113,24 +120,30 @@ export class Locks {
   }
 
   /**
-   * Whether something waits to be said. A new generation ends all locks of this agent, and their callers must
-   * hear of that before the voters do, who then give the locks to others.
+   * Whether messages or events are waiting in the outbox. A new generation ends all locks of this
+   * agent, and the callers must be notified before the voters learn of it and grant the locks to
+   * others.
    */
   get hasNews(): boolean {
     return !this.outbox.empty
   }
 
-  /** Until when the locks of this agent are held, unless the voters hear it again; or until when they were. */
+  /** When this agent's lease expires unless it is renewed, or when it expired. */
   get heldUntil(): Millis {
     return this.claims.heldUntil
   }
 
-  /** The committee whose registers this voter has copied; 0 for none. */
+  /**
+   * The epoch of the configuration for which this voter has completed state transfer, or 0 if none.
+   */
   get copied(): number {
     return this.voter.copied
   }
 
-  /** What the ring has to hear of this voter since the last call: it has copied all registers, or its disk is an old copy. */
+  /**
+   * Returns what this voter has to report to the ring: that it has completed state transfer, or
+   * that its disk is stale. Returns '' if there is nothing new since the last call.
+   */
   takeNews(): string {
     const { copied, needsReplacement } = this.voter
     const { seats: locks = null, features } = this
@@ -141,7 +154,7 @@ export class Locks {
     return news
   }
 
-  /** Whether this node votes on locks and, a moment after its start, does not answer yet. */
+  /** Whether this node is a lock voter that has just restarted and does not respond yet. */
   isQuiet(now: Millis): boolean {
     return this.voter.isQuiet(now)
   }
@@ -152,16 +165,19 @@ export class Locks {
     return { votes: this.voter.votes, muted: isAcceptor && this.voter.muted }
   }
 
-  /** The agent has a new generation, after a start or once it was declared dead. */
+  /**
+   * Sets the agent's generation, which changes at startup and after the agent was declared dead.
+   */
   live(generation: number, now: Millis): void {
     this.claims.live(generation, now)
     this.texts.live(generation)
   }
 
   /**
-   * The node begins anew as another one: its locks are lost, and its questions stay without an answer.
+   * Called when the node rejoins under a new identity. Its locks are lost and its pending queries
+   * fail.
    *
-   * @returns the events that say so, and the claims of those who wait on
+   * @returns the resulting events, and the requests that are still waiting
    */
   resign(now: Millis): {
     readonly events: readonly Effect<LockEvent>[]
@@ -174,12 +190,16 @@ export class Locks {
     return { events, claims }
   }
 
-  /** The node acts on a new record, which may name other lock voters. @param features the ring's feature level */
+  /**
+   * Applies a new ring record, which may name different lock voters.
+   * @param features the ring's feature level
+   */
   seat(seats: LockVoters | null, features: number, now: Millis, clusterId: RecordDigest): void {
     this.features = features
     if (seats === null) return
     this.cluster = parseInt(clusterId.slice(0, CLUSTER_DIGITS), 16)
-    // Whoever takes a seat anew copies all registers, so an old disk of it lacks nothing that counts.
+    // A node that becomes a voter again receives a full state transfer, so its earlier write count
+    // no longer matters.
     if (seats.since !== this.seats?.since)
       for (const host of this.writes.keys())
         if (!seats.before.includes(host)) this.writes.delete(host)
@@ -189,7 +209,10 @@ export class Locks {
     this.texts.seat(seats, now)
   }
 
-  /** Takes bytes that begin as a message of the locks does. @returns the later voters that it speaks of, if it does */
+  /**
+   * Handles a lock protocol message or fragment.
+   * @returns the newer configuration that the message reveals, if any, or 'junk' if it is malformed
+   */
   receive(from: Address, bytes: Uint8Array, now: Millis): Later | 'junk' | undefined {
     if (!isFragment(bytes)) return this.read(bytes, 'stream', now)
     const fragment = readFragment(bytes)
@@ -226,7 +249,7 @@ export class Locks {
     return undefined
   }
 
-  /** @returns why the command is refused */
+  /** @returns the reason if the command is rejected */
   command(command: LockCommand, now: Millis): string | undefined {
     this.claims.expire(now)
     switch (command.kind) {
@@ -253,8 +276,8 @@ export class Locks {
   }
 
   /**
-   * What the voters are told once the process of this agent is dead: nobody renews its session any more, and whatever it
-   * held is free. Only for somebody on its host who knows that for sure.
+   * Creates the messages that end this agent's session and free its locks. They may be sent only by
+   * a process on the same host that knows for certain that the agent is dead.
    */
   lastWords(): readonly LastWord[] {
     const { self: sender, cluster, seats } = this
@@ -267,7 +290,7 @@ export class Locks {
     })
   }
 
-  /** Does what is due until nothing is left, messages to this node itself included. */
+  /** Runs due timers and handles messages to this node itself, until no output is left. */
   turn(now: Millis): readonly Effect<LockEvent>[] {
     const effects: Effect<LockEvent>[] = []
     for (;;) {
@@ -292,7 +315,10 @@ export class Locks {
     }
   }
 
-  /** undefined where a voter lives at the address of one that is gone: it would take the message for its own. */
+  /**
+   * Returns undefined if `to` is gone and another voter now has its address, because that voter
+   * would mistake the message for its own.
+   */
   private addressOf(to: HostId): Address | undefined {
     const { members } = this
     const address = members.addressOf(to)
@@ -321,7 +347,7 @@ export class Locks {
   }
 }
 
-// ---- For people ----
+// ---- Inspection ----
 
 type Asked = Extract<LockCommand, { kind: 'lock.list' | 'lock.look' }>
 type Heard = BodyOf<'listed' | 'looked'>
@@ -329,21 +355,21 @@ type Heard = BodyOf<'listed' | 'looked'>
 interface Query {
   readonly asked: Asked
   readonly voters: readonly HostId[]
-  /** At most one for each voter. */
+  /** At most one per voter. */
   readonly answers: Map<HostId, Heard>
   readonly endsAt: Millis
 }
 
-/** How long a query waits for voters: a live one answers within this time. */
+/** How long a query waits for replies. A live voter responds within this time. */
 const PATIENCE: Millis = 1000
-/** Most queries under way; the oldest gives way to a new one. */
+/** Beyond this limit, the oldest query is finished early to make room for a new one. */
 const QUERIES_MAX = 256
 const PAGE = 1000
 
-/** Queries for people: lists the locks that are held, and shows what each voter knows of one. */
+/** Queries for operators: lists the held locks, and shows each voter's state of one lock. */
 export class Queries {
   private readonly outbox: LockOutbox
-  /** Queries under way by number, the oldest first; at most QUERIES_MAX. */
+  /** Keyed by query ID, oldest first; at most `QUERIES_MAX`. */
   private readonly queries = new Map<number, Query>()
 
   constructor(outbox: LockOutbox) {
@@ -359,7 +385,7 @@ export class Queries {
     const { query } = asked
     if (voters.length === 0)
       return this.outbox.event({ kind: 'lock.unanswered', query, why: 'ring' })
-    // No name begins with more than a name may have, and no voter could read it.
+    // A prefix longer than any name matches nothing, and the voters could not decode it.
     if (asked.kind === 'lock.list' && utf8Length(asked.prefix) > LOCK_NAME_BYTES)
       return this.outbox.event({ kind: 'lock.listed', query, locks: [], next: null })
     const [oldest] = this.queries.keys()
@@ -410,7 +436,10 @@ export class Queries {
   }
 }
 
-/** Whether a query is ready. 'look' needs all voters, a list only so many that the others cannot change it. */
+/**
+ * Whether a query can finish. Inspecting one lock needs all voters; a listing needs only enough
+ * that the missing replies cannot change the result.
+ */
 function isAnswered({ asked, voters, answers }: Query): boolean {
   const needed = majority(voters.length)
   const silent = voters.length - answers.size
@@ -422,7 +451,7 @@ function isAnswered({ asked, voters, answers }: Query): boolean {
   )
 }
 
-/** The locks that the voters list, by name, up to the last name that all lists have reached. */
+/** Groups the listed locks by name, up to the last name that every voter's page covers. */
 function pageIn(answers: Iterable<Heard>): {
   readonly grants: ReadonlyMap<string, readonly ListedLock[]>
   readonly next: string | null
@@ -436,8 +465,8 @@ function pageIn(answers: Iterable<Heard>): {
 }
 
 /**
- * The latest grant that at least `needed` voters have. A single voter may have missed a release, or
- * forgotten it in a restart, and still name the old holder.
+ * Returns the latest grant that at least `needed` voters report. A single voter may have missed a
+ * release, or lost it in a restart, and still report the old holder.
  */
 function latest<G extends { readonly token: number }>(
   grants: readonly G[],
@@ -449,22 +478,27 @@ function latest<G extends { readonly token: number }>(
   return grants.length - older.length >= needed ? first : latest(older, needed)
 }
 
-/** The value of a lock as far as these voters know. @param needed voters that have to agree on a grant */
+/**
+ * Derives the value of a lock from the voters' reports.
+ * @param needed number of voters that must agree on a grant
+ */
 function valueIn(sights: readonly VoterSight[], needed: number): LockValue {
   const values = sights.map(({ value }) => value)
   const grant = latest(
     values.filter(({ holder }) => holder !== null),
     needed,
   )
-  // One voter that saw the grant returned is enough: only its holder can do that, and only once.
+  // One voter that saw the release is enough, because only the holder can release a grant, and only
+  // once.
   const isBack = values.some(({ token, holder }) => holder === null && token === grant?.token)
-  // After a silence of its ttl a holder has lost the lock, whether or not anybody has asked for it since.
+  // A holder whose lease has expired has lost the lock, even if no other agent has requested it
+  // since.
   const lasting = sights.filter((sight) => sight.value.token === grant?.token && isHeldBy(sight))
   if (grant !== undefined && !isBack && lasting.length >= needed) return grant
   return { token: Math.max(0, ...values.map(({ token }) => token)), holder: null }
 }
 
-/** Whether a voter sees a holder whose session lasts. */
+/** Whether a voter reports a holder whose lease has not expired. */
 function isHeldBy({ value, silence }: VoterSight): boolean {
   return value.holder !== null && (silence ?? 0) < value.holder.session.ttl * (1 + DRIFT)
 }

@@ -1,11 +1,13 @@
 /**
- * Divides the keys of a group among its participants. Keys fall into parts by their token, and each part
- * is an equal arc of the ring. Nodes with the same ring and participants agree on the owners without a
- * message. The result names the node that should own a part; the one that does holds the lock of the part.
+ * Assigns the keys of a shared group to its participants. Keys map to shards by their token, and
+ * each shard is an equal arc of the ring. Nodes with the same ring and participants compute the
+ * same assignment without exchanging messages. The assignment names the node that should own a
+ * shard; the actual owner is the holder of the shard's lock.
  *
- * Parts go by rendezvous hashing (Thaler and Ravishankar, 1998), in which no participant gets more than its
- * share: the bound of Mirrokni, Thorup and Zadimoghaddam (2018), with no slack. Without the bound, one of three
- * participants may have half of 16 parts. With it, a comer or goer also moves a few parts of others.
+ * Shards are assigned by rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads
+ * (Mirrokni, Thorup and Zadimoghaddam, 2018) and no slack, so no participant exceeds its quota.
+ * Without the bound, one of three participants could get half of 16 shards. The price is that a
+ * join or leave also moves a few shards between other participants.
  */
 import { beginning, checked, list, struct, type Infer } from '../../base/codec.js'
 import { scramble } from '../../base/random.js'
@@ -15,30 +17,36 @@ import { tokenInto } from '../../ring/token.js'
 import { hasFeature } from '../record/features.js'
 import { ascending, count, name, written } from '../record/fields.js'
 
-/** Most parts of one group: its participants hold a lock for each. */
+/** Maximum number of shards in a group. Each shard needs one lock. */
 export const PARTS_MAX = 4096
 
-/** The owner of every part of a group without participants; no member has this index. */
+/** The owner of every shard of a group without participants. No member has this index. */
 export const NOBODY = 65535
 
 const WORD = 2 ** 32
 const scratch = new Int32Array(2)
 
-/** Whether a ring can be cut into this many equal arcs by the first bits of a token: a power of two. */
+/**
+ * Whether the count is a power of two within the limit, so that the leading bits of a token select
+ * the shard.
+ */
 export function isPartCount(parts: number): boolean {
   return Number.isInteger(parts) && parts >= 1 && parts <= PARTS_MAX && (parts & (parts - 1)) === 0
 }
 
-/** @param parts a power of two */
+/**
+ * Returns the shard that contains a key.
+ * @param parts a power of two
+ */
 export function partOf(key: Uint8Array | string, parts: number): number {
   tokenInto(scratch, key)
   return Math.floor(((scratch[0] ?? 0) + WORD / 2) / (WORD / parts))
 }
 
 /**
- * For each part, the index of the member of `ring` that should own it, or NOBODY.
+ * Returns, for each shard, the index of the member of `ring` that should own it, or `NOBODY`.
  *
- * @param features the feature level that the ring works at
+ * @param features the ring's feature level
  */
 export function ownersOfParts(
   ring: Ring,
@@ -53,11 +61,11 @@ interface Share {
   readonly index: number
   readonly seed: number
   room: number
-  /** Whether its share has a fraction, which one part more may fill. */
+  /** Whether the exact quota has a fractional part, which allows one more shard. */
   hasFraction: boolean
 }
 
-/** In proportion to tokens, as ranges are: each participant gets its share, rounded up or down. */
+/** Gives each participant a number of shards proportional to its tokens, rounded up or down. */
 function evenly(ring: Ring, parts: number, takesPart: (member: Member) => boolean): Uint16Array {
   const shares = sharesOf(ring, parts, takesPart)
   let fractions = parts - shares.reduce((sum, { room }) => sum + room, 0)
@@ -93,15 +101,16 @@ function sharesOf(ring: Ring, parts: number, takesPart: (member: Member) => bool
 }
 
 /**
- * The owners below level 4: the first participant clockwise from the beginning of each part. Where the tokens
- * of a ring are evenly spaced, they may line up with the parts, and one participant gets them all.
+ * The assignment below feature level 4: the first participant clockwise from the start of each
+ * shard. If the ring's tokens are evenly spaced, they may line up with the shards so that one
+ * participant gets them all.
  */
 function clockwise(ring: Ring, parts: number, takesPart: (member: Member) => boolean): Uint16Array {
   const { hi, owners } = ring.tokens
   const chosen = Uint8Array.from(ring.members, (member) => (takesPart(member) ? 1 : 0))
   const found = new Uint16Array(parts).fill(NOBODY)
-  // The loop goes against the order of the ring, so `next` is the first participant clockwise from the
-  // present position. After the last token the ring begins again.
+  // The loop runs counterclockwise, so `next` is the first participant clockwise from the current
+  // position. After the last token the ring wraps around.
   let next = owners.find((owner) => chosen[owner] === 1) ?? NOBODY
   let part = parts - 1
   for (let position = ring.size - 1; position >= 0; position--) {
@@ -112,34 +121,37 @@ function clockwise(ring: Ring, parts: number, takesPart: (member: Member) => boo
   return found.fill(next, 0, part + 1)
 }
 
-/** The upper half of the first token of a part; the lower one is 0. */
+/** Returns the upper 32 bits of a shard's first token. The lower 32 bits are 0. */
 function beginningOf(part: number, parts: number): number {
   return part * (WORD / parts) - WORD / 2
 }
 
-/** The key of the fact that names the groups in which an agent's program takes part. */
+/** The metadata key under which an agent lists the groups that its application has joined. */
 export const SHARES_FACT = 'shares'
 
 export const GROUPS_MAX = 64
 
-/** One group, as one participant publishes it. */
+/** A participant's published membership in one group. */
 const Sharing = struct({
   group: name,
   parts: checked(count, isPartCount),
-  /** When the node began to take part, in epoch ms: if participants name other parts, the first counts. */
+  /**
+   * When the node joined the group, in epoch ms. If participants disagree on the shard count, the
+   * earliest one wins.
+   */
   since: count,
 })
 export type Sharing = Infer<typeof Sharing>
 const Shares = checked(list(Sharing, GROUPS_MAX), (all) => ascending(all, ({ group }) => group))
 
-/** @returns null, which deletes the fact, for an agent without groups */
+/** @returns null, which deletes the metadata entry, for an agent without groups */
 export function sharesBytes(all: readonly Sharing[]): Uint8Array | null {
   if (all.length === 0) return null
   const ordered = [...all].sort((a, b) => (a.group < b.group ? -1 : 1))
   return written((out) => Shares.write(out, ordered)) ?? null
 }
 
-/** None where it cannot be read. */
+/** Returns an empty list if the bytes are malformed. */
 export function readShares(bytes: Uint8Array): readonly Sharing[] {
   return beginning(Shares, bytes) ?? []
 }

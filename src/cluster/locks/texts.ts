@@ -1,21 +1,25 @@
 /**
- * Texts that the voters of the locks keep, as callers on one agent read and change them. A text has a
- * register like a lock, and nobody holds it: its token is that of its last change.
+ * The proposer side of value registers: linearizable compare-and-set values stored by the lock
+ * voters. A value register is like a lock register without a holder, and its token identifies its
+ * last write.
  *
- * - To read, the agent asks the voters what their registers say, and each answers once its disk has that.
- *   What a majority has from one ballot is the text, for it was the newest that stood when the first of
- *   them answered. Where no majority has the same a change is under way; if that goes on for a few looks,
- *   a ballot of this agent completes it. A ballot also decides on a text that new voters have only copied.
- * - To wait for a change, the agent names the text that it knows, and voters answer only once they have
- *   another.
- * - To change, the agent proposes another text in place of the one whose token its caller has seen.
- *   That is a ballot of Paxos: `prepare` and `accept`. The promise for the next one comes with
- *   each, so the agent that made the last change needs `accept` alone, unless others wait.
- * - Agents change a text in turn. A voter that has promised a ballot to one keeps the questions of the
- *   others until that change is made. Where voters have heard several agents in another order, the first
- *   voter of the committee decides: whoever has its turn there insists on it at the others.
- * - A change may have been made although the answers to it were lost. So each change has a number, and
- *   the text lists the last change of every agent: an agent that finds its own there is done.
+ * - Read. The agent queries all voters, and each replies once its value is durable. A value that a
+ *   majority
+ *   accepted in the same ballot is the result, because it was the newest chosen value when the first of them
+ *   replied. If no majority agrees, a write is in flight; if that persists for a few rereads, this agent
+ *   completes it with a ballot. A ballot also confirms a value that new voters have only inherited.
+ * - Long poll. The agent sends the token that it has, and voters reply only once theirs differs.
+ * - Write. The agent proposes a new value in place of the version that its caller has seen, with
+ *   Paxos
+ *   `prepare` and `accept`. Each acceptance includes a promise for the next ballot, so the last writer
+ *   needs only `accept` unless other agents are waiting.
+ * - Contention. Writers take turns: a voter that has promised a ballot to one writer queues the
+ *   requests
+ *   of the others until that write is done. If voters see the writers in different orders, the first
+ *   responsive voter arbitrates, and the writer whose turn it is there forces its turn at the others.
+ * - Lost replies. A write may be applied although its replies were lost. Each write therefore has
+ *   an ID, and
+ *   the register lists the last write of every agent. An agent that finds its own ID there is done.
  */
 import { assert, known } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -31,42 +35,44 @@ import type { RegisterChange, LockValue } from './lock.js'
 
 type AnswerOf<Kind extends LockAnswer['kind']> = Extract<LockAnswer, { readonly kind: Kind }>
 
-/** Most reads and changes under way on one agent. */
+/** Maximum number of reads and writes in flight on one agent. */
 const ASKED_MAX = 256
-/** After this time a caller is told that too few voters answer. */
+/** After this time, the caller is notified that too few voters responded. */
 const LIMIT: Millis = 3000
-/** How long a read waits for a change; then it is answered with the text as it is. */
+/** How long a read waits for a change before it returns the current value. */
 const WAIT: Millis = 5000
-/** How long voters have to answer before they are asked again, and the first of them counts as silent. */
+/** Time until a request is resent, and until the arbitrating voter is considered unresponsive. */
 const PATIENCE: Millis = 300
-/** The pause before voters that differ are asked again. */
+/** Delay before voters that disagree are queried again. */
 const APART: Millis = 10
-/** How often differing voters are asked again before a ballot makes them agree. */
+/** Number of rereads of disagreeing voters before a ballot is used to make them agree. */
 const LOOKS = 3
 
 interface Reading {
   readonly query: number
   /**
-   * Its number for the voters. One query may be read for twice, each time with another text to compare with, and what
-   * answers the first is wrong for the second.
+   * The ID sent to the voters. It differs from `query` because one query may cause two reads with
+   * different `seen` tokens, and a reply to the first would be wrong for the second.
    */
   readonly question: number
   readonly name: string
-  /** The token of the text that the caller has. */
+  /** The token of the version that the caller already has. */
   readonly seen: number
   readonly beganAt: Millis
-  /** Until then voters answer only if they have a newer text. */
+  /** Until this time, voters reply only if they have a newer version. */
   waitsUntil: Millis
-  /** The highest ballot that a voter named for the text: an answer from an earlier ballot is too old. */
+  /**
+   * The ballot of the reply that ended the long poll. A result from an earlier ballot is outdated.
+   */
   floor: number
-  /** Whether a voter has ended the waiting with a newer text. */
+  /** Whether a voter has ended the long poll by reporting a newer version. */
   isWoken: boolean
-  /** At most one for each voter. */
+  /** At most one per voter. */
   readonly answers: Map<HostId, BodyOf<'text'>>
   looks: number
-  /** How often too few voters answered in time. */
+  /** Number of times that too few voters replied in time. */
   silences: number
-  /** When the read is given up, for want of answers. */
+  /** When the read fails for lack of replies. */
   endsAt: Millis
   askAt: Millis
 }
@@ -74,36 +80,45 @@ interface Reading {
 interface Writing {
   readonly query: number
   readonly name: string
-  /** The token of the text to be replaced; null: the ballot only makes voters agree on the present text. */
+  /**
+   * The token of the version to replace. Null if the ballot only makes the voters agree on the
+   * current value.
+   */
   readonly after: number | null
   readonly text: string
   readonly change: RegisterChange
   phase: 'queued' | 'prepare' | 'accept'
   ballot: number
-  /** Whether it is this agent's turn: voters are to promise the ballot though another one waits there. */
+  /**
+   * Whether it is this agent's turn, so that voters must promise even if another writer is ahead in
+   * their queue.
+   */
   insists: boolean
-  /** Whether the value that is proposed contains the change. */
+  /** Whether the proposed value includes this write. */
   made: boolean
   proposed: LockValue
   proposedAt: Millis
   /**
-   * Once the change was proposed, which may have succeeded unnoticed: the changes that the replaced text lists, the
-   * newest first.
+   * Set once the write has been proposed and so may have succeeded unnoticed: the write IDs listed
+   * by the version that it replaces, newest first.
    */
   tried: readonly RegisterChange[] | undefined
-  /** The last ballot that proposed it; 0 before. */
+  /** The last ballot that proposed this write, or 0 if none has. */
   triedIn: number
-  /** At most one for each voter, like the next two. */
+  /** At most one reply per voter, as in the next two collections. */
   readonly states: Map<HostId, AnswerOf<'state'>>
   readonly accepted: Map<HostId, AnswerOf<'accepted'>>
-  /** Voters at which another agent has the turn, or a higher ballot. */
+  /** Voters that sent a nack, because another agent has the turn or a higher ballot. */
   readonly outranked: Set<HostId>
   vain: number
   readonly endsAt: Millis
   runAt: Millis
 }
 
-/** The promise of the next ballot of a text, which came with the last one: phase 1 can be left out. */
+/**
+ * A promise for a register's next ballot, received with the last acceptance. It allows skipping
+ * phase 1.
+ */
 interface Promised extends Accepted {
   readonly ballot: number
 }
@@ -122,15 +137,18 @@ export class Texts {
   private generation = 0
   private changes = 0
   private questions = 0
-  /** The highest ballot that this agent has heard of, over all texts. */
+  /** The highest ballot that this agent has seen, across all value registers. */
   private top = 0
-  /** Reads by number of the query; together with the changes at most ASKED_MAX. */
+  /** Keyed by query ID; together with the writes at most `ASKED_MAX`. */
   private readonly readings = new Map<number, Reading>()
-  /** Changes by name of the text, the first under way; together with the reads at most ASKED_MAX. */
+  /**
+   * Keyed by register name, with the first write of each queue in flight; together with the reads
+   * at most `ASKED_MAX`.
+   */
   private readonly writings = new Map<string, Writing[]>()
-  /** Promises that this agent has, by name of the text; bounded by the texts. */
+  /** Keyed by register name; bounded by the value registers. */
   private readonly promised = new Map<string, Promised>()
-  /** Voters that did not answer when a majority did; bounded by the voters. */
+  /** Voters that did not reply although a majority did; bounded by the voters. */
   private readonly silent = new Set<HostId>()
 
   constructor(self: HostId, outbox: LockOutbox, random: Random) {
@@ -151,7 +169,7 @@ export class Texts {
     this.generation = generation
   }
 
-  /** A new committee: all questions are asked again. */
+  /** Switches to a new voter configuration and resends all requests. */
   seat(seats: LockVoters, now: Millis): void {
     const isSeated = this.seats?.since === seats.since
     this.seats = seats
@@ -163,7 +181,7 @@ export class Texts {
       if (writing !== undefined) this.prepare(writing, now)
   }
 
-  /** @returns why the command is refused */
+  /** @returns the reason if the command is rejected */
   command(command: TextCommand, now: Millis): string | undefined {
     const { query, name } = command
     if (this.seats === undefined) {
@@ -198,13 +216,14 @@ export class Texts {
 
   hear(from: HostId, body: LockBody, now: Millis): void {
     this.silent.delete(from)
-    // An answer to an earlier life of this agent counts for nothing.
+    // Ignore replies addressed to an earlier generation of this agent.
     if ('life' in body && body.life !== this.generation) return
     if (body.kind === 'text') this.told(from, body, now)
     else if (body.kind === 'answers')
       for (const answer of body.answers) this.answered(from, answer, now)
   }
 
+  /** The first responsive voter, whose queue decides the order of competing writers. */
   private get first(): HostId | undefined {
     return this.voters.find((voter) => !this.silent.has(voter))
   }
@@ -226,7 +245,7 @@ export class Texts {
     this.outbox.event({ kind: 'lock.unanswered', query, why: 'majority' })
   }
 
-  // ---- Reading ----
+  // ---- Reads ----
 
   private read(
     asked: Pick<Reading, 'query' | 'name' | 'seen' | 'floor' | 'waitsUntil'>,
@@ -270,13 +289,15 @@ export class Texts {
       reading.endsAt = now + LIMIT
       reading.askAt = this.soon(now)
     }
-    // A text without a ballot is one that its voter has inherited.
+    // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
+    // not count.
     const said = [...answers.values()].filter(
       ({ at, value }) => at > 0 || (value?.token ?? reading.seen) === 0,
     )
     const found = said.find(({ at }) => said.filter((each) => each.at === at).length >= this.needed)
     if (found !== undefined && found.at >= reading.floor) {
-      // That voter has a change that was never made, and would end each waiting at once until a ballot replaces it.
+      // The voter that ended the long poll has a write that was never chosen. It would end every
+      // long poll at once until a ballot replaces that write.
       const isMisled = reading.isWoken && found.value === null
       if (isMisled && this.changeOf(reading.query, reading.name) === undefined)
         this.settle(reading, now)
@@ -289,8 +310,8 @@ export class Texts {
   }
 
   /**
-   * Lets a ballot find the text. Its voters write that again, also one that does not answer because its disk has refused
-   * the last change.
+   * Determines the value with a ballot. The voters write the value again, which also recovers a
+   * voter that does not reply to reads because its last disk write failed.
    */
   private settle({ query, name, endsAt }: Reading, now: Millis): void {
     this.readings.delete(query)
@@ -302,7 +323,10 @@ export class Texts {
     return now + this.random.between(APART, APART * 2)
   }
 
-  /** A majority has the text from the ballot `at`. @param value null: the caller has the present text already */
+  /**
+   * Completes a read whose value a majority accepted in ballot `at`.
+   * @param value null if the caller already has the current value
+   */
   private answer(reading: Reading, at: number, value: LockValue | null, now: Millis): void {
     const { query, name, seen } = reading
     this.readings.delete(query)
@@ -316,12 +340,12 @@ export class Texts {
     if (writing !== undefined) this.end(writing, now)
   }
 
-  /** The change that a caller asked for, where that waits for its turn. */
+  /** Returns the pending write with this query ID, if there is one. */
   private changeOf(query: number, name: string): Writing | undefined {
     return this.writings.get(name)?.find((each) => each.query === query)
   }
 
-  // ---- Changing ----
+  // ---- Writes ----
 
   private write(
     { query, name, after, text }: Pick<Writing, 'query' | 'name' | 'after' | 'text'>,
@@ -385,7 +409,10 @@ export class Texts {
     this.say(voter, { kind: 'asks', life: this.generation, asks: [ask] })
   }
 
-  /** Too few voters have answered in time. The others are asked the same once more: they answer as they would have. */
+  /**
+   * Handles a timeout by resending the same request to the voters that have not replied. Requests
+   * are idempotent.
+   */
   private again(writing: Writing, now: Millis): void {
     const { ballot, phase, states, accepted, outranked } = writing
     if (ballot === 0) return this.prepare(writing, now)
@@ -403,11 +430,12 @@ export class Texts {
 
   private answered(from: HostId, answer: LockAnswer, now: Millis): void {
     if (answer.name >= FIRST_LOCK_NAME) return
-    // Also where the ballot is over: a slow voter with a higher promise would be left out of all that follow.
+    // Update this even for a finished ballot. Otherwise a slow voter with a higher promise would
+    // reject all later ballots.
     this.top = Math.max(this.top, answer.kind === 'accepted' ? answer.ballot + 1 : answer.top)
     const writing = this.writings.get(answer.name)?.[0]
     if (writing === undefined) {
-      // It is this agent's turn, which has nothing to change any more.
+      // This agent got its turn but has nothing left to write, so it gives up the turn.
       if (answer.kind === 'state') this.leave(answer.name, [from])
       return
     }
@@ -423,12 +451,12 @@ export class Texts {
       if (accepted.size === this.needed) this.decided(writing, now)
     } else if (answer.kind === 'outranked') {
       if (this.voters.length - outranked.size < this.needed) return this.giveWay(writing, now)
-      // The missing voters decide the ballot, and may be down.
+      // The outcome depends on voters that have not replied and may be down.
       writing.runAt = Math.min(writing.runAt, this.soon(now))
     }
   }
 
-  /** Goes on if it is this agent's turn, and a majority has promised the ballot. */
+  /** Proceeds to phase 2 if it is this agent's turn and a majority has promised the ballot. */
   private judge(writing: Writing, now: Millis): void {
     const { states, outranked } = writing
     const { first } = this
@@ -448,13 +476,16 @@ export class Texts {
     }
   }
 
-  /** While another agent changes the text, this one looks at it: after that change there is nothing left to replace. */
+  /**
+   * Watches the register while another agent writes it. Once that write succeeds, this
+   * compare-and-set can no longer match.
+   */
   private watch({ query, name, after, endsAt }: Writing, now: Millis): void {
     if (!this.readings.has(query))
       this.read({ query, name, seen: after ?? 0, floor: 0, waitsUntil: endsAt }, now)
   }
 
-  /** Phase 2: this agent knows the value and has the promise, so it proposes the change. */
+  /** Phase 2: proposes the write, now that this agent has the promises and the current value. */
   private decide(writing: Writing, { at, value }: Accepted, now: Millis): void {
     const { query, name, ballot, after, text, change } = writing
     assert(writing.phase !== 'accept' && ballot > 0, 'a ballot proposes one value, after phase 1')
@@ -467,9 +498,10 @@ export class Texts {
     const replaces = !stands && value.token === after
     const hasText = value.token > 0
     if (!stands && !replaces && after !== null && hasText && writing.tried === undefined) {
-      // Another agent was first. The caller is told its text, once a majority is known to have that. If this
-      // change was proposed before, a voter may still have it, and another agent may complete it. Then this
-      // ballot decides on the text of the other agent first.
+      // Another agent wrote first, so return its value to the caller once a majority is known to
+      // have it. This shortcut is unsafe if the write was proposed before: a voter may still have
+      // it and another agent may complete it. In that case this ballot first commits the other
+      // agent's value.
       this.leave(name, writing.states.keys())
       this.read({ query, name, seen: 0, floor: at, waitsUntil: 0 }, now)
       return this.end(writing, now)
@@ -492,26 +524,30 @@ export class Texts {
     const { query, name, ballot, made, proposed, accepted } = writing
     assert(isQuorum(accepted, this.voters), 'a value is chosen by a quorum of acceptors')
     const { token, kept } = proposed
-    // Where others wait to change the text, it is their turn now.
+    // If other agents are waiting to write, leave the next turn to them.
     if (![...accepted.values()].some(({ wanted }) => wanted))
       this.promised.set(name, { ballot: ballot + 1, at: ballot, value: proposed })
     this.outbox.event({ kind: 'lock.text', query, name, made, token, text: kept?.text ?? '' })
     for (const reading of this.readings.values()) {
       if (reading.name !== name || now >= reading.waitsUntil || reading.seen === token) continue
-      // Before a read that came after the proposal, another agent may have changed the text again.
+      // A read that began after the proposal cannot use this result, because another agent may have
+      // written again in between.
       if (reading.beganAt <= writing.proposedAt) this.answer(reading, ballot, proposed, now)
     }
     this.end(writing, now)
   }
 
-  /** Others have a higher ballot. After the first failure there is no pause: only the number was too low. */
+  /**
+   * Retries after losing to a higher ballot. The first retry is immediate, because the ballot
+   * number was probably just too low.
+   */
   private giveWay(writing: Writing, now: Millis): void {
     writing.runAt = now + (writing.vain === 0 ? 0 : this.random.between(0, backOff(writing.vain)))
     writing.vain++
     writing.ballot = 0
   }
 
-  /** There is nothing to change: it is the next agent's turn. */
+  /** Passes the turn to the next writer, because this agent has nothing to write. */
   private leave(name: string, voters: Iterable<HostId>): void {
     for (const voter of voters)
       this.say(voter, { kind: 'asks', life: this.generation, asks: [{ kind: 'leave', name }] })
@@ -524,11 +560,11 @@ export class Texts {
   }
 
   private end(writing: Writing, now: Millis): void {
-    const writings = known(this.writings.get(writing.name), 'the changes of a text')
+    const writings = known(this.writings.get(writing.name), 'every pending write is in a queue')
     const place = writings.indexOf(writing)
     writings.splice(place, 1)
-    // A voter keeps one question of each agent that waits for a change. That of `watch` takes its place, and a change of that
-    // agent ends it.
+    // Restart the long polls. A voter keeps only one per agent, which the request from `watch`
+    // replaces and this agent's own write ends.
     for (const reading of this.readings.values())
       if (reading.name === writing.name && now < reading.waitsUntil) this.ask(reading, now)
     const [next] = writings
@@ -538,8 +574,9 @@ export class Texts {
 }
 
 /**
- * What has become of a change, by a text from the ballot `at`. While the text is from before the change was proposed, a
- * voter may still have that proposal, and another agent may complete it.
+ * Determines whether a write was applied, given the value chosen in ballot `at`. The outcome is
+ * 'open' while that value predates the proposal, because a voter may still have the proposal and
+ * another agent may complete it.
  */
 function fateOf(
   { change, tried, triedIn }: Writing,
@@ -549,10 +586,11 @@ function fateOf(
   const changes = value?.kept?.changes ?? []
   if (changes.some((each) => isSame(each, change))) return 'made'
   if (tried === undefined) return 'not made'
-  // After changes by CHANGES_MAX other agents this one's own may be made, and forgotten. While the text lists a change
-  // from before it, it would list this one too.
+  // After writes by `CHANGES_MAX` other agents, this write may have been applied and evicted from
+  // the list. It cannot have been evicted while the list still has an older write.
   const isSeen = changes.some((each) => tried.some((earlier) => isSame(each, earlier)))
   if (!isSeen && changes.length === CHANGES_MAX) return 'forgotten'
-  // Voters do not store that they have agreed on no text: only another text rules the change out.
+  // Voters do not persist an agreement on an empty register, so only another value rules the write
+  // out.
   return at > triedIn && value !== null ? 'not made' : 'open'
 }

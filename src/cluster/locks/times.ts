@@ -1,53 +1,72 @@
-/** The times of locks: how long a session lasts, how far clocks may differ, and the pauses between ballots. */
+/**
+ * Timing of the lock protocol: session TTLs, the tolerated clock drift, and the backoff between
+ * ballots.
+ */
 import type { Millis } from '../../base/machine.js'
 
 /**
- * The longest ttl of a session that an agent has unless it was told one: that of earlier releases. How long the locks of a
- * dead agent stay taken.
+ * How long the locks of a dead agent stay held. This is the longest TTL that an agent uses unless
+ * configured otherwise, and the TTL of older releases.
  */
 export const LOCK_TTL: Millis = 10_000
 /**
- * How much faster one clock may run than another, as a share. By this much a voter waits longer than the
- * ttl before it ends a session, and the owner stops earlier.
+ * The fraction by which one clock may run faster than another. Voters extend a TTL by this fraction
+ * before they revoke a session, and the holder shortens it by the same fraction.
  */
 export const DRIFT = 0.02
 
 /**
- * What a lock guards must have ended so long after its holder was told that the lock is lost: before, nobody else is
- * granted it.
+ * Time that protected work has to stop after its holder is notified of losing the lock. The lock is
+ * not granted again before then.
  */
 export const ENDING: Millis = 1000
-/** A client counts its lock as lost when its agent says nothing for so long: three signs of life may come late. */
+/**
+ * A client considers its lock lost after this long without a heartbeat from its agent, which
+ * tolerates three late heartbeats.
+ */
 export const SILENCE: Millis = 1000
-/** After the last word of an agent its clients have ended their work within this time, whatever has happened to it. */
+/**
+ * Time after an agent's last heartbeat by which its clients have stopped their work, whatever
+ * happened to the agent.
+ */
 export const PARTING: Millis = SILENCE + ENDING
 
-/** By how much the locks of a dead agent may stay taken beyond its ttl, of the second that users are promised at most. */
+/**
+ * How long the locks of a dead agent may stay held beyond its TTL. Users are promised at most one
+ * second.
+ */
 const BEYOND: Millis = 800
 
 /**
- * The ttl of an agent's session, for which voters wait from its last renewal, and by DRIFT longer. The agent trusts
- * in it for less, by ENDING: what is added here leaves even the shortest ttl enough for a pause.
+ * Converts the configured lock TTL to a session TTL. Voters wait that long after the last renewal,
+ * plus `DRIFT`. The agent relies on the session for `ENDING` less, so the added allowance leaves
+ * room for a process pause even with the shortest TTL.
  */
 export function sessionTtl(ttl: Millis): Millis {
   return Math.floor((ttl + BEYOND) / (1 + DRIFT))
 }
 
-/** How long a voter that was started again grants nothing: until each agent has renewed, also one of an earlier release. */
+/**
+ * Returns how long a restarted voter grants nothing: long enough for every agent to renew its
+ * session, including agents of older releases.
+ */
 export function quietFor(ttl: Millis, usual = LOCK_TTL): Millis {
   return Math.max(ttl, usual) / 3
 }
 
-/** The longest first pause between two ballots of proposers who outrank each other. */
+/** Upper bound of the first backoff between competing proposers. */
 export const BACKOFF: Millis = 2
 const BACKOFF_DOUBLINGS = 6
 
-/** The longest pause before the next ballot, after some that failed: twice as long each time, up to 128 ms. */
+/**
+ * Returns the upper bound of the backoff after failed ballots. It doubles with each failure, up to
+ * 128 ms.
+ */
 export function backOff(failed: number): Millis {
   return BACKOFF << Math.min(failed, BACKOFF_DOUBLINGS)
 }
 
-/** Epoch milliseconds by the clocks of most members. */
+/** Provides the wall time, in epoch milliseconds by the clocks of most members. */
 export interface Clock {
   time(now: Millis): number
 }

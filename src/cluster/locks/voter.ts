@@ -1,18 +1,23 @@
 /**
- * One voter of the locks. It keeps a register for each name, which says who holds that lock, and
- * changes the register as an acceptor of Paxos does (CASPaxos, Rystsov 2018). Four rules come on top:
+ * The lock acceptor. It keeps one register per lock name, which records the holder, and updates it
+ * as a Paxos acceptor does (CASPaxos, Rystsov 2018). Four rules go beyond the paper:
  *
- * - A promise costs no write. The disk holds a ceiling above all promises that were made in memory,
- *   and after a restart every ballot below the ceiling counts as promised.
- * - Only the holder is promised a ballot for a lock that is held, until this voter has closed the
- *   holder's session. A session is closed after a silence of its whole ttl, by the clock of this
- *   voter; what gossip believes of a host closes none.
- * - An answer that a grant or the end of a session depends on waits until the disk has what it says.
- * - The voters of a new committee copy the registers from a majority of those before them, which
- *   have stopped answering by then.
+ * - Promises are kept in memory. The disk stores a ceiling above all of them, and after a restart
+ *   every ballot up to the ceiling counts as promised. For example, with a ceiling of 8192, ballots 5
+ *   and 6 are promised without a write, and a restarted acceptor rejects both.
+ * - A held lock is promised only to its holder until this acceptor has revoked the holder's
+ *   session. For
+ *   example, while A holds a lock, B's `prepare` returns the value but no promise, so it cannot disrupt A's
+ *   release. A session is revoked only after a full TTL without renewal by this acceptor's clock,
+ *   never because gossip considers the host down.
+ * - A reply on which a grant or a revocation depends is sent only once the change is durable.
+ * - The acceptors of a new configuration fetch the registers from a majority of the previous ones,
+ *   which
+ *   have stopped voting by then.
  *
- * The file follows the life of a voter: how it takes a seat, what it answers, when it ends a session,
- * how it writes. The registers, sessions and queues that it keeps in memory stand at the end.
+ * The class covers, in order: reconfiguration, state transfer, Paxos requests, sessions, stale
+ * disks and persistence. The in-memory registers, sessions and queues follow at the end of the
+ * file.
  */
 import { assert, known } from '../../base/assert.js'
 import { flag, parse, struct, varint, type Infer } from '../../base/codec.js'
@@ -41,75 +46,86 @@ import {
 } from './lock.js'
 import { DRIFT, type Clock } from './times.js'
 
-/** The longest ttl of a session. After a recovery new voters wait this long: old sessions are over then. */
+/** After a recovery, new voters wait this long so that all earlier sessions have expired. */
 export const TTL_MAX: Millis = 60_000
-/** Ballots between two recoveries: those after one begin above all that may have been used before. */
+/**
+ * Each recovery starts its ballots at a higher multiple of this, above all that may have been used
+ * before.
+ */
 const RESET = 2 ** 40
 /**
- * Ballots for each millisecond of wall time since 2020. Where all registers begin empty, the first ballot is above as many, and
- * so above those of an earlier ring of which nobody knows any more: no cluster uses ballots that fast. Tokens stay below 2 ** 48
- * until 2089.
+ * Ballots reserved for each millisecond of wall time since 2020. If all registers start empty,
+ * ballots start above the current time's share. That is above the ballots of any earlier, forgotten
+ * ring, because no cluster uses ballots this fast. Tokens stay below 2 ** 48 until 2089.
  */
 const BALLOTS_A_MILLI = 128
 const YEAR_2020 = 1_577_836_800_000
-/** Most registers in one message: with the longest names and notes they fit in a frame. */
+/** This many lock registers fit in a frame even with the longest names and notes. */
 const PIECE = 1500
-/** Most registers with a text in one message, which then has no others. */
+/** Maximum number of value registers in one message, which then contains no lock registers. */
 const TEXTS_IN_PIECE = 3
-/** The wait before a missing piece of the registers is asked for again. */
+/** Delay before a missing page of a state transfer is requested again. */
 const COPY_AGAIN: Millis = 500
-/** The wait before a voter repeats its first write, if the disk refused that. */
+/** Delay before a failed write of the voting status or of a transferred page is retried. */
 const STORE_AGAIN: Millis = 1000
 /**
- * Ballots that can be promised in memory after one write of the ceiling. A restart skips them, and
- * ballots must not outrun the wall clock (BALLOTS_A_MILLI). This is 64 ms of that clock, and a
- * restarted acceptor reveals its ceiling only after a startup grace period of over 3 s, so even
- * five acceptors in a crash loop fall behind the clock.
+ * Number of ballots that can be promised in memory after one write of the ceiling. A restart skips
+ * them, and ballots must not outrun the wall clock (`BALLOTS_A_MILLI`). This is 64 ms of that
+ * clock, and a restarted acceptor reveals its ceiling only after a startup grace period of over 3
+ * s, so even five acceptors in a crash loop fall behind the clock.
  */
 const STRIDE = 2 ** 13
-/** The wait before further agents are told of a free lock: longer than the first ones need to take it. */
+/**
+ * Delay before more waiters are notified of a free lock. Longer than the first ones need to acquire
+ * it.
+ */
 const OFFER_AGAIN: Millis = 200
-/** How long an erasure waits for another write that takes it along. */
+/** How long a deletion waits to be batched with another write. */
 const ERASE_AFTER: Millis = 1000
 
-// ---- What is on the disk ----
+// ---- Persistent state ----
 
 const STATUS = 'lock/voter'
-/** Before the name of a lock or text: its register. */
+/** Followed by the name of a lock or value register. */
 const HELD = 'lock/held/'
-/** Before a host id: the last session of that host that this voter refused. */
+/** Followed by a host ID. The value is the last session of that host that this acceptor revoked. */
 const REFUSED = 'lock/refused/'
 
 const VoterStatus = struct({
-  /** The epoch that seated the committee in which this voter took part last; 0 before any. */
+  /** The epoch of the last configuration in which this acceptor took part, or 0 if none. */
   since: varint,
-  /** How often all registers began empty, as this voter last knew. */
+  /** The number of lock state resets that this acceptor knows of. */
   resets: varint,
   /** Above every ballot that was promised in memory. */
   ceiling: varint,
-  /** Counts the writes. Other nodes remember the count, and so notice an old copy of the disk. */
+  /** Number of disk writes. Peers remember this count, which is how a stale disk is detected. */
   writes: varint,
-  /** Whether the disk has all registers that the committee began with. */
+  /** Whether the disk has the complete initial state of the configuration. */
   votes: flag,
   /** Whether the disk was found to be stale. The node then votes only in a later configuration. */
   muted: flag,
 })
 type VoterStatus = Infer<typeof VoterStatus>
 
-/** A register on disk. It has no promise: after a restart the ceiling stands for all of them. */
+/**
+ * A register on disk. The promise is not stored, because the ceiling replaces it after a restart.
+ */
 const StoredRegister = struct({ at: varint, value: LockValue })
 
 export interface RestoredLocks {
   readonly status: VoterStatus
   readonly held: readonly CopiedRegister[]
-  /** The last session of each host that was refused. */
+  /** The last revoked session of each host. */
   readonly refused: readonly SessionId[]
 }
 
 const NO_STATUS = { since: 0, resets: 0, ceiling: 0, writes: 0, votes: false, muted: false }
 export const NO_LOCKS: RestoredLocks = { status: NO_STATUS, held: [], refused: [] }
 
-/** @returns the key of the first value that cannot be read, where there is one */
+/**
+ * Decodes the acceptor's state from disk.
+ * @returns the state, or the key of the first value that cannot be decoded
+ */
 export function restoreLocks(stored: ReadonlyMap<string, Uint8Array>): RestoredLocks | string {
   const bytes = stored.get(STATUS)
   const status = bytes === undefined ? NO_STATUS : parse(VoterStatus, bytes)
@@ -130,14 +146,14 @@ export function restoreLocks(stored: ReadonlyMap<string, Uint8Array>): RestoredL
   return { status, held, refused }
 }
 
-/** A key with its bytes; null erases it. */
+/** A key and its bytes. Null deletes the key. */
 type Write = readonly [key: string, bytes: Uint8Array | null]
 
 export function statusWrite(status: VoterStatus): [string, Uint8Array] {
   return [STATUS, bytesOf(VoterStatus, status)]
 }
 
-/** The write of a register; that of a free lock is erased. */
+/** The register of a free lock is deleted instead of stored. */
 export function registerWrite(name: string, { at, value }: Omit<Register, 'promised'>): Write {
   return [HELD + name, isKept(value) ? bytesOf(StoredRegister, { at, value }, sizeOf(value)) : null]
 }
@@ -146,7 +162,7 @@ export function refusedWrite(session: SessionId): [string, Uint8Array] {
   return [REFUSED + session.host, bytesOf(SessionId, session)]
 }
 
-/** What follows once a write is on the disk. */
+/** What to do once a write is durable. */
 type Then =
   | { readonly kind: 'answer'; readonly to: Asker; readonly answers: readonly LockAnswer[] }
   | { readonly kind: 'close'; readonly to: HostId; readonly session: SessionId }
@@ -157,9 +173,12 @@ type Then =
       readonly piece: Piece
     }
 
-/** A write of several keys that the disk has not answered completely. */
+/** A write of several keys that the disk has not yet fully acknowledged. */
 interface Pending {
-  /** The epoch that seated the committee at the time: under another committee nothing follows. */
+  /**
+   * The epoch of the configuration at the time of the write. The follow-up is dropped if the
+   * configuration has changed.
+   */
   readonly since: number
   readonly status: VoterStatus
   readonly then: Then | undefined
@@ -167,7 +186,9 @@ interface Pending {
   failed: boolean
 }
 
-/** Answers to one message: some can be said at once, the others once the writes are on the disk. */
+/**
+ * The replies to one message: some can be sent immediately, the others once `writes` are durable.
+ */
 interface Replies {
   readonly atOnce: LockAnswer[]
   readonly onceStored: LockAnswer[]
@@ -175,12 +196,14 @@ interface Replies {
 }
 
 interface Source {
-  /** The last name of the last piece that is on this disk. */
+  /** The last register name of the last page that has been persisted. */
   after: string
-  /** Whether the other voter voted already when it sent each of the pieces. */
+  /**
+   * Whether the source was already voting in the new configuration when it sent every page so far.
+   */
   votes: boolean
   done: boolean
-  /** When the next piece is asked for again; NEVER while one is being written. */
+  /** When to request the next page; `NEVER` while a page is being persisted. */
   askAt: Millis
 }
 
@@ -188,16 +211,22 @@ type Piece = Pick<Source, 'after' | 'votes' | 'done'>
 
 type Phase =
   | 'away'
-  /** The voter copies the registers of the committee before. */
+  /** State transfer from the previous configuration is in progress. */
   | 'copying'
-  /** All registers are empty; the voter waits until no agent can still trust in an earlier session. */
+  /**
+   * The lease grace period: all registers are empty, and the acceptor waits until every earlier
+   * session has expired.
+   */
   | 'resting'
-  /** The voter writes its first registers and status. */
+  /** The acceptor has the complete state and is persisting its status. */
   | 'storing'
   | 'voting'
 
 export interface VoterMembers extends Clock {
-  /** Whether a member keeps nothing: where all have a disk, one of them would know of an earlier ring. */
+  /**
+   * Whether any member is ephemeral. If all members have a disk, one of them would remember an
+   * earlier ring.
+   */
   isForgetful(): boolean
 }
 
@@ -205,9 +234,9 @@ export interface VoterOptions {
   readonly self: HostId
   readonly members: VoterMembers
   readonly restored: RestoredLocks
-  /** Whether the disk was new at the start, and so cannot be an old copy. */
+  /** Whether the disk was empty at startup, and so cannot be stale. */
   readonly isNew: boolean
-  /** How long sessions of an earlier ring may last that all its voters have forgotten. */
+  /** How long sessions may remain valid from an earlier ring that all its voters have forgotten. */
   readonly forgotten: Millis
 }
 
@@ -220,52 +249,70 @@ export class Voter {
   private seats: LockVoters | undefined
   private features = 0
   private phase: Phase = 'away'
-  /** When `settle` is due: at the end of the phase 'resting', and again after a refused first write. */
+  /** When to call `settle`: at the end of the lease grace period, and again if its write failed. */
   private settleAt: Millis = NEVER
   /**
-   * Until then agents may trust in sessions from before the registers began empty. A later committee that copies
-   * from this voter has to wait as well.
+   * Until this time, agents may still rely on sessions from before the registers were reset. A
+   * later configuration that fetches state from this acceptor must wait too.
    */
   private restsUntil: Millis = 0
   /**
-   * The end of the startup grace period, in which only renewals are answered. Their senders remember
-   * this acceptor's write count, so a stale disk is detected before it does harm. State transfers
-   * wait too: sending would spread stale state, and receiving would raise the write count.
+   * The end of the startup grace period, in which only renewals are acknowledged. Their senders
+   * remember this acceptor's write count, so a stale disk is detected before it does harm. State
+   * transfers wait too: sending would spread stale state, and receiving would raise the write
+   * count.
    */
   private readonly quietUntil: Millis
 
   private registers: Registers
   private sessions: Sessions
   private readonly queues = new Queues()
-  /** Free locks that agents wait for, the oldest offer first; bounded by the names that are waited for. */
+  /**
+   * Free locks that have been offered to waiters, oldest offer first; bounded by the locks with
+   * waiters.
+   */
   private readonly offers = new Map<string, Offer>()
-  /** Questions about a text that wait for a change of it, or for the disk, by name; bounded by the texts. */
+  /**
+   * Reads that wait for a change or for the disk, keyed by register name; bounded by the value
+   * registers.
+   */
   private readonly readers = new Map<string, Readers>()
   private readonly turns = new TextTurns()
-  /** Texts that the disk may not have yet, with the ballot that it writes, or 0; bounded by the texts. */
+  /**
+   * Value registers that may not be durable yet, with the ballot being written, or 0 if the write
+   * failed; bounded by the value registers.
+   */
   private readonly unstored = new Map<string, number>()
   /**
-   * Texts that may be from a ballot of an earlier committee; bounded by the texts. Most voters may have copied one that was never
-   * chosen, while another voter has that of a later ballot: so readers are not told its ballot, and let a new one decide.
+   * Value registers whose value may come from a ballot of an earlier configuration; bounded by the
+   * value registers. A majority may have inherited a value that was never chosen, while another
+   * acceptor has one from a later ballot. Readers are therefore not given its ballot, and run a new
+   * one to decide.
    */
   private inherited = new Set<string>()
 
-  /** How far each other voter is copied; bounded by the voters of two committees. */
+  /**
+   * Progress of the state transfer from each other acceptor; bounded by the voters of two
+   * configurations.
+   */
   private readonly sources = new Map<HostId, Source>()
   private copyAt: Millis = NEVER
   /** Runs only while the disk is known to be stale. */
   private readonly probe: ConfigurationProbe
 
   private status: VoterStatus
-  /** The status that the disk is known to have. */
+  /** The newest status that is known to be durable. */
   private stored: VoterStatus
-  /** Writes under way, by ticket; bounded by what came while the disk wrote. */
+  /** Writes in flight, keyed by ticket; bounded by the requests that arrive during a disk write. */
   private readonly pending = new Map<Ticket, Pending>()
-  /** Keys to be erased with the next write; bounded by the locks given back within ERASE_AFTER. */
+  /** Keys to delete with the next write; bounded by the locks released within `ERASE_AFTER`. */
   private readonly erasures = new Set<string>()
   private eraseAt: Millis = NEVER
 
-  /** @param quiet for how long only renewals are answered: nothing for a disk that was new */
+  /**
+   * @param quiet the startup grace period, in which only renewals are acknowledged; 0 for a new
+   *   disk
+   */
   constructor(
     { self, members, restored, isNew, forgotten }: VoterOptions,
     outbox: LockOutbox,
@@ -286,7 +333,10 @@ export class Voter {
     this.quietUntil = now + quiet
   }
 
-  /** The committee for which this voter has copied the registers of the one before; 0 for none, or if its disk is an old copy. */
+  /**
+   * The epoch of the configuration for which this acceptor has completed state transfer. 0 if there
+   * is none, or if the disk is stale.
+   */
   get copied(): number {
     const { seats, votes } = this
     return votes && seats !== undefined && seats.since > seats.began ? seats.since : 0
@@ -296,7 +346,7 @@ export class Voter {
     return this.phase === 'voting' && !this.muted
   }
 
-  /** Whether this voter, which has started a moment ago, does not yet answer what others ask. */
+  /** Whether this acceptor has just restarted and does not respond to requests yet. */
   isQuiet(now: Millis): boolean {
     return now < this.quietUntil && this.status.votes && !this.muted
   }
@@ -337,8 +387,9 @@ export class Voter {
     if (this.muted) return
     const isStarting = now < this.quietUntil
     if (body.kind === 'copied') return isStarting ? undefined : this.takeCopy(head.sender, body)
-    // Else the question is for a voter that lived at this address before, and whose writes others remember. Agents of
-    // earlier releases go on asking it when the one here votes too.
+    // If this node is not an acceptor, the request is meant for a previous node at this address,
+    // and its write count says nothing about this disk. Agents of older releases keep sending such
+    // requests even if this node votes too.
     const { voters = [], before = [] } = this.seats ?? {}
     const asked = body.kind === 'copy' || body.kind === 'renew' ? [...voters, ...before] : voters
     if (!asked.includes(this.self)) return
@@ -347,7 +398,7 @@ export class Voter {
       return isStarting ? undefined : this.sendCopy(head.sender, body.after, now)
     if (this.phase !== 'voting') return
     if (body.kind === 'renew') return this.renew(body, now)
-    // An end gets no answer: whoever asks later learns of it.
+    // `end` has no reply. Other agents learn of the revocation when they query the lease.
     if (body.kind === 'end') return this.refuse(body.session, body.session.host, now)
     if (isStarting) return
     switch (body.kind) {
@@ -362,16 +413,17 @@ export class Voter {
       case 'read':
         return this.read(head.sender, body)
       default:
-      // The other kinds are answers of voters: `Locks` gives them to whoever has asked.
+      // The remaining kinds are replies from voters, which `Locks` routes to the requester.
     }
   }
 
-  // ---- Taking a seat ----
+  // ---- Reconfiguration ----
 
   /**
-   * Follows a new record. If that names another committee, this voter answers no question to the former one any more, and
-   * begins anew in the new one: with the registers on its disk if it has voted there before, else with copies from the
-   * committee before, or, if there was none, with empty registers.
+   * Applies a new ring record. If it names a new configuration, this acceptor stops responding in
+   * the previous one. It starts in the new one with the registers on its disk if it has voted there
+   * before, otherwise with a state transfer from the previous configuration, or with empty
+   * registers if there was none.
    *
    * @param features the ring's feature level
    */
@@ -381,7 +433,8 @@ export class Voter {
     const isSameCommittee = former?.since === seats.since
     if (isSameCommittee && former.before.length === seats.before.length) return
     this.seats = seats
-    // Unmuting writes the status, which must not name a recovery before its grace period is over.
+    // Do this before applying a reset: it persists the status, which must not record a recovery
+    // before the grace period is over.
     if (this.muted && this.mayUnmute(seats)) this.unmute()
     if (seats.resets > status.resets) this.beginEmpty(seats.resets, now)
     const sits = seats.voters.includes(this.self)
@@ -390,7 +443,8 @@ export class Voter {
     // An acceptor that leaves keeps its registers until the new configuration has them.
     else if (!sits && seats.before.length === 0) this.dropAll()
     if (isSameCommittee) {
-      // A majority of the new voters has copied: from now on it is enough to copy from one of them.
+      // A majority of the new voters has the state, so a transfer from any one of them is now
+      // sufficient.
       if (this.phase === 'copying') this.beginCopying(seats, now)
       return
     }
@@ -398,7 +452,8 @@ export class Voter {
     this.offers.clear()
     this.turns.clear()
     this.endRest()
-    // This node may have missed the first committee, or have been restarted while that rested.
+    // This node may have missed the first configuration, or restarted during its lease grace
+    // period.
     if (former === undefined && isCopied && !status.votes && this.members.isForgetful())
       this.outlastForgotten(now)
     if (!sits) this.phase = 'away'
@@ -416,7 +471,10 @@ export class Voter {
     }
   }
 
-  /** An earlier ring, of which nobody knows any more, may have used ballots, and its sessions may still last. */
+  /**
+   * Allows for an earlier, forgotten ring, which may have used ballots and whose sessions may still
+   * be valid.
+   */
   private outlastForgotten(now: Millis): void {
     this.raiseFloorToClock(now)
     this.restsUntil = Math.max(this.restsUntil, now + this.forgotten)
@@ -442,15 +500,16 @@ export class Voter {
   }
 
   /**
-   * Above all ballots of earlier rings, as long as wall clocks are not set back. Not while programs may vote that go by
-   * RESET alone: after the next recovery their ballots would be lower.
+   * Returns a ballot above all those of earlier rings, provided that wall clocks are not set back.
+   * Returns 0 while the feature level admits agents that use only `RESET`, because their ballots
+   * would be lower after the next recovery.
    */
   private ballotsBefore(now: Millis): number {
     if (!hasFeature(this.features, 'ephemeralMembers')) return 0
     return Math.max(0, Math.floor(this.members.time(now) - YEAR_2020)) * BALLOTS_A_MILLI
   }
 
-  /** All registers begin empty again, after a recovery from the loss of a majority. */
+  /** Empties all registers after a recovery from the loss of a majority. */
   private beginEmpty(resets: number, now: Millis): void {
     this.dropAll()
     this.restsUntil = now + TTL_MAX
@@ -461,7 +520,10 @@ export class Voter {
     this.status = { ...this.status, resets, votes: false, ceiling }
   }
 
-  /** Forgets all registers, also on the disk. Ballots up to the highest one still count as promised. */
+  /**
+   * Deletes all registers, in memory and on disk. Ballots up to the highest one still count as
+   * promised.
+   */
   private dropAll(): void {
     this.unstored.clear()
     this.readers.clear()
@@ -471,13 +533,13 @@ export class Voter {
     this.forgive()
   }
 
-  /** A session that one committee refused is not refused by the next. */
+  /** Revocations apply only within one configuration. */
   private forgive(): void {
     for (const { host } of this.sessions.refusals) this.outbox.persist(REFUSED + host, null)
     this.sessions = new Sessions(this.members, 0, [])
   }
 
-  /** The voter has all registers, and writes that. It votes once the disk has it. */
+  /** Persists that this acceptor has the complete state. It starts voting once that is durable. */
   private settle(): void {
     const { since, voters } = known(this.seats, 'the configuration of an acceptor')
     assert(voters.includes(this.self), 'only an acceptor prepares to vote')
@@ -487,7 +549,7 @@ export class Voter {
     this.write([])
   }
 
-  /** Begins to vote. The last renewal of a session is not copied, so each counts as heard now. */
+  /** Starts voting. Renewal times are not transferred, so every session counts as renewed now. */
   private vote(now: Millis): void {
     assert(this.status.votes, 'an acceptor votes only with the complete state')
     this.phase = 'voting'
@@ -499,16 +561,20 @@ export class Voter {
     this.inherited = new Set(names.filter((name) => name < FIRST_LOCK_NAME))
   }
 
-  // ---- Copying the registers from one committee to the next ----
+  // ---- State transfer between configurations ----
 
-  /** Begins to copy from the committee before, and from the new voters, which answer once they vote. */
+  /**
+   * Starts fetching state from the previous acceptors, and from the new ones, which reply once they
+   * are voting.
+   */
   private beginCopying({ since, before, voters }: LockVoters, now: Millis): void {
     const askAt = Math.max(now, this.quietUntil)
     this.sources.clear()
     for (const host of [...before, ...voters])
       if (host !== this.self) this.sources.set(host, { after: '', votes: true, done: false, askAt })
     this.copyAt = askAt
-    // The only voter has told the ring that it has copied, and its disk does not know of that.
+    // The only voter has reported a completed transfer to the ring, but its disk has no record of
+    // that, so the disk is stale.
     if (this.sources.size === 0 && this.status.since < since) this.mute(now)
   }
 
@@ -517,7 +583,7 @@ export class Voter {
     this.copyAt = NEVER
   }
 
-  /** Asks for the next piece wherever that is due. */
+  /** Requests the next page from every source that is due. */
   private requestCopies(now: Millis): void {
     this.copyAt = NEVER
     for (const [host, source] of this.sources) {
@@ -530,7 +596,7 @@ export class Voter {
     }
   }
 
-  /** Answers with the next registers behind the name `after`. */
+  /** Sends the page of registers that follows the name `after`. */
   private sendCopy(to: HostId, after: string, now: Millis): void {
     assert(!this.muted, 'the state of a stale disk is never transferred')
     const { registers } = this
@@ -548,11 +614,11 @@ export class Voter {
     })
   }
 
-  /** Merges some registers of another voter into those of this one. */
+  /** Merges a page of another acceptor's registers into the local ones. */
   private takeCopy(from: HostId, { after, votes, floor, registers, more }: BodyOf<'copied'>): void {
     const source = this.sources.get(from)
     if (this.phase !== 'copying' || source?.done !== false || source.after !== after) return
-    // The same piece came before, and is being written.
+    // This is a duplicate of the page that is being persisted.
     if (source.askAt === NEVER) return
     source.askAt = NEVER
     this.registers.raise(floor)
@@ -562,28 +628,32 @@ export class Voter {
     this.write(writes, { kind: 'copied', from, source, piece })
   }
 
-  /** Registers that came as a copy are on the disk. */
+  /** Advances the state transfer once a page is durable. */
   private copyStored(
     from: HostId,
     source: Source,
     { after, votes, done }: Piece,
     now: Millis,
   ): void {
-    // Where copying has begun anew meanwhile, the piece was for nothing.
+    // If the transfer has restarted in the meantime, this page does not count.
     if (this.sources.get(from) === source) {
       source.after = after
       source.askAt = now
       this.copyAt = now
       source.votes &&= votes
       source.done = done
-      // The other voter began to vote while it was copied, and may have newer registers: once more.
+      // The source started voting during the transfer and may have newer registers, so fetch them
+      // again.
       if (done && !source.votes && this.seats?.before.length === 0)
         this.sources.set(from, { after: '', votes: true, done: false, askAt: now })
     }
     if (this.hasCopied()) this.settle()
   }
 
-  /** Whether the copy is complete: from one new voter that votes, or from a majority of those before. */
+  /**
+   * Whether the state is complete: fetched from one new acceptor that is voting, or from a majority
+   * of the previous ones.
+   */
   private hasCopied(): boolean {
     const before = this.seats?.before ?? []
     const done = [...this.sources].filter(([, source]) => source.done)
@@ -593,7 +663,7 @@ export class Voter {
     return before.length > 0 && stopped + own >= majority(before.length)
   }
 
-  // ---- Registers: promise, accept, wait ----
+  // ---- Registers: prepare, accept, wait, read ----
 
   private answer(to: Asker, asks: readonly LockAsk[], now: Millis): void {
     assert(this.votes, 'only a voting acceptor promises or accepts')
@@ -614,8 +684,9 @@ export class Voter {
   }
 
   /**
-   * Phase 1: answers with the value of the register, and promises the ballot if the lock may be taken. Whoever wants to
-   * change a text while it is another agent's turn is told so, and answered later.
+   * CASPaxos phase 1. Replies with the accepted value, and promises the ballot if it is the highest
+   * so far and the lock is available (or the proposer sets `insists`). A writer of a value register
+   * that arrives during another agent's turn gets a nack, and is queued for a later reply.
    */
   private prepare(to: Asker, ask: AskOf<'prepare'>, replies: Replies, now: Millis): void {
     const { name, ballot, insists } = ask
@@ -627,8 +698,8 @@ export class Voter {
     const session = value.holder?.session
     const closed = session !== undefined && this.sessions.isOver(session, now)
     const isFree = session === undefined || session.host === to.host || closed
-    // Two agents may choose the same number: only the first of them is promised it, however often it asks. An agent
-    // that was started again counts as another one, for its earlier life may have proposed something else in this ballot.
+    // Ballot numbers are not unique per proposer, so an equal ballot is promised again only to the
+    // same process. A restarted agent may have proposed another value under it before the restart.
     const isAgain = ballot === highest && last?.host === to.host && last.life === to.life
     const promised = (ballot > highest || isAgain) && (insists || isFree)
     if (promised) this.registers.promise(name, ballot, to)
@@ -638,11 +709,12 @@ export class Voter {
     else replies.atOnce.push(answer)
   }
 
-  /** Phase 2: accepts the value, unless a higher ballot was promised meanwhile. */
+  /** CASPaxos phase 2. Accepts the value unless a higher ballot has been promised. */
   private accept(to: HostId, ask: AskOf<'accept'>, replies: Replies, now: Millis): void {
     const { name, ballot, value } = ask
     const { promised: top, at } = this.registers.get(name)
-    // What this voter has accepted before, it accepts again. It is being written, or that has failed.
+    // A repeated `accept` succeeds again, in case the first write failed. It is ignored while a
+    // value register's write is still in flight.
     const isAgain = ballot === at
     if (isAgain && this.unstored.get(name) === ballot) return
     if (ballot < top && !isAgain) {
@@ -662,7 +734,8 @@ export class Voter {
       replies.onceStored.push(answer)
       return
     }
-    // Should the erasure be lost, voters ask the last holder for the lock, and it gives that back again.
+    // The deletion need not be durable. If it is lost, the voters ask the last holder for the lock,
+    // and it releases the lock again.
     this.erase(HELD + name, now)
     if (isBelowCeiling) replies.atOnce.push(answer)
     else replies.onceStored.push(answer)
@@ -672,7 +745,7 @@ export class Voter {
   private wait(from: HostId, { name, token, session }: AskOf<'wait'>, now: Millis): void {
     const hasRoom = this.queues.join(name, from, now)
     const { value } = this.registers.get(name)
-    // The others have granted it again, and this voter has missed that.
+    // The other acceptors have granted the lock again, and this one missed that.
     if (token > value.token) this.offers.delete(name)
     if (value.holder === null && value.token >= token)
       return this.outbox.say(from, { kind: 'free', names: [{ name, place: 0 }] })
@@ -684,7 +757,7 @@ export class Voter {
     const { at: ballot, value } = this.registers.get(name)
     const at =
       hasFeature(this.features, 'inheritedRegisterBallot') && this.inherited.has(name) ? 0 : ballot
-    // A text that is not on disk yet could be undone by a restart: the answer waits.
+    // A restart could undo a value that is not durable yet, so the reply must wait.
     const stored = !this.unstored.has(name)
     if (stored && (!waits || value.token > seen)) {
       const news = value.token === seen ? null : value
@@ -697,9 +770,9 @@ export class Voter {
   }
 
   /**
-   * The disk has texts: answers their readers.
+   * Responds to the deferred reads of values that have become durable.
    *
-   * @param told the agent that has changed them and was told so: its readers that wait for a change know
+   * @param told the writer, if it was sent the acceptance. Its long polls need no reply.
    */
   private textsStored(answers: readonly LockAnswer[], told: HostId | undefined): void {
     for (const said of answers) {
@@ -713,13 +786,16 @@ export class Voter {
     }
   }
 
-  /** The disk has refused texts. Their readers wait for the next write of them. */
+  /** Handles a failed write of value registers. Their reads stay deferred until the next write. */
   private textsRefused(answers: readonly LockAnswer[]): void {
     for (const { kind, name, ballot } of answers)
       if (kind === 'accepted' && this.unstored.get(name) === ballot) this.unstored.set(name, 0)
   }
 
-  /** Tells the first in line, and twice as many a little later if nobody has taken the lock: the first may be dead. */
+  /**
+   * Notifies the first waiters that a lock is free. They may be dead, so twice as many are notified
+   * a little later if the lock is still free.
+   */
   private tellFree(name: string, now: Millis, told = TOLD): void {
     const first = this.queues.next(name, told)
     first.forEach((host, place) => {
@@ -738,7 +814,10 @@ export class Voter {
 
   // ---- Sessions ----
 
-  /** Answers a renewal. A session that is over gets no answer, and so runs out at its own agent too. */
+  /**
+   * Acknowledges a renewal. A revoked or superseded session gets no reply, so it expires at its
+   * holder too.
+   */
   private renew({ session, sent }: BodyOf<'renew'>, now: Millis): void {
     const { host } = session
     if (!this.sessions.renew(session, now)) return
@@ -747,7 +826,10 @@ export class Voter {
     this.outbox.say(host, { kind: 'renewed', session, sent, wanted }, 'datagram')
   }
 
-  /** Answers how long a session may still last, or closes it if that is wanted and its time is over. */
+  /**
+   * Replies with the time left on a lease, or revokes the session if that is requested and the
+   * lease has expired.
+   */
   private tellSilence(to: HostId, { session, close }: BodyOf<'silent'>, now: Millis): void {
     const left = this.sessions.left(session, now)
     if (!close || left > 0 || this.sessions.isOver(session, now))
@@ -756,17 +838,20 @@ export class Voter {
   }
 
   /**
-   * Answers no renewal of a session any more, and closes it once that is on disk: a voter that forgot it in
-   * a restart would renew the session while other agents have its locks.
+   * Stops acknowledging a session's renewals. The revocation takes effect only once it is durable,
+   * because an acceptor that forgot it in a restart would renew the session while other agents hold
+   * its locks.
    *
-   * @param to the agent that asked for it: the session's own host where that ended its session
+   * @param to the requester, which is the session's own host if that host ended the session
    */
   private refuse(session: SessionId, to: HostId, now: Millis): void {
     const last = this.sessions.refuse(session, now)
     this.write([refusedWrite(last)], { kind: 'close', session, to })
   }
 
-  /** The refusal of a session is on the disk, so others may take its locks. */
+  /**
+   * Called once a revocation is durable, so that other agents may take over the session's locks.
+   */
   private close(session: SessionId, to: HostId, now: Millis): void {
     this.sessions.close(session, now)
     this.queues.forgetHolder(session.host)
@@ -779,11 +864,12 @@ export class Voter {
     }
   }
 
-  // ---- Reports for people ----
+  // ---- Inspection ----
 
   private list(to: HostId, { query, after, prefix, most }: BodyOf<'list'>, now: Millis): void {
     const behind = after < FIRST_LOCK_NAME ? FIRST_LOCK_NAME : after
-    // A silent holder has lost its locks, whether or not anybody has asked for them since.
+    // A holder whose lease has expired has lost its locks, even if no other agent has requested
+    // them since.
     const lasts = ({ holder }: LockValue): boolean =>
       holder !== null && this.sessions.left(holder.session, now) > 0
     const names = this.registers.names(behind, prefix, most, lasts)
@@ -802,15 +888,21 @@ export class Voter {
     this.outbox.say(to, { kind: 'looked', query, sight })
   }
 
-  /** An agent that waits asks again within each ttl of the holder: one that has not for two has ended. */
+  /**
+   * A waiter repeats its request within each TTL of the holder, so one that has not done so for two
+   * TTLs is gone.
+   */
   private waiting(name: string, now: Millis): readonly HostId[] {
     const ttl = this.registers.get(name).value.holder?.session.ttl ?? TTL_MAX
     return this.queues.hosts(name, now - 2 * ttl)
   }
 
-  // ---- A stale disk ----
+  // ---- Stale disks ----
 
-  /** Others remember more writes than this disk has, so the disk is an old copy and lacks promises. */
+  /**
+   * Stops voting because the disk was rolled back and may lack promises, for example because peers
+   * remember a higher write count.
+   */
   private mute(now: Millis): void {
     const seats = known(this.seats, 'the configuration of an acceptor')
     this.turns.clear()
@@ -826,11 +918,15 @@ export class Voter {
     if (this.muted && this.seats !== undefined && this.mayUnmute(this.seats)) this.unmute()
   }
 
-  /** Whether nothing that the stale disk has lost matters in this configuration or a later one. */
+  /**
+   * Whether the state that the stale disk has lost is irrelevant to this configuration and all
+   * later ones.
+   */
   private mayUnmute(seats: LockVoters): boolean {
     const { since, began, resets, voters, before } = seats
     if (before.includes(this.self)) return false
-    // The only acceptor after a recovery has nobody to ask. It waits until all leases have expired.
+    // The sole acceptor after a recovery has no peers to probe. It waits until all leases have
+    // expired.
     const isAlone = began === since && voters.every((host) => host === this.self)
     return (isAlone && resets > this.status.resets) || this.probe.isUntouched(seats)
   }
@@ -842,20 +938,27 @@ export class Voter {
     this.write([])
   }
 
-  // ---- The disk ----
+  // ---- Persistence ----
 
-  /** Has the next write put the ceiling above this ballot. */
+  /** Makes the next write put the ceiling above this ballot. */
   private raiseCeiling(ballot: number): void {
     if (ballot >= this.status.ceiling) this.status = { ...this.status, ceiling: ballot + STRIDE }
   }
 
-  /** Whether a promise of the ballot would outlive a restart; if not, the next write raises the ceiling. */
+  /**
+   * Raises the ceiling above a ballot with the next write, if necessary.
+   * @returns whether the durable ceiling already covers the ballot, so that a promise would survive
+   *   a restart
+   */
   private isBelowCeiling(ballot: number): boolean {
     this.raiseCeiling(ballot)
     return ballot < this.stored.ceiling
   }
 
-  /** Erases a key with the next write. No answer depends on it, and a write of its own would cost an fsync. */
+  /**
+   * Deletes a key with the next write. No reply depends on the deletion, and a separate write would
+   * cost an fsync.
+   */
   private erase(key: string, now: Millis): void {
     this.erasures.add(key)
     this.eraseAt = Math.min(this.eraseAt, now + ERASE_AFTER)
@@ -868,7 +971,7 @@ export class Voter {
     return taken
   }
 
-  /** Writes some keys together with the status, which has the count of writes and the ceiling. */
+  /** Writes keys together with the status, which holds the write count and the ceiling. */
   private write(writes: readonly Write[], then?: Then): void {
     this.status = { ...this.status, writes: this.status.writes + 1 }
     const { status } = this
@@ -880,7 +983,7 @@ export class Voter {
     for (const [key, bytes] of all) this.pending.set(this.outbox.persist(key, bytes), pending)
   }
 
-  /** The disk has taken a key, or refused it. */
+  /** Handles the success or failure of writing one key. */
   wrote(ticket: Ticket, ok: boolean, now: Millis): void {
     const pending = this.pending.get(ticket)
     if (pending === undefined) return
@@ -890,7 +993,8 @@ export class Voter {
     const { failed, status, since, then } = pending
     if (failed) {
       if (then?.kind === 'answer') this.textsRefused(then.answers)
-      // No answer: the agent asks again. Only what no agent waits for is repeated here.
+      // Send no reply, so that the requester retries. Only writes without a requester are retried
+      // here.
       if (this.phase === 'storing') this.settleAt = now + STORE_AGAIN
       if (then?.kind === 'copied') {
         then.source.askAt = now + STORE_AGAIN
@@ -900,7 +1004,8 @@ export class Voter {
     }
     if (status.writes > this.stored.writes) this.stored = status
     if (since !== this.seats?.since) {
-      // The former committee gets no answer, but readers may wait for the text that it has changed.
+      // Requests of the previous configuration get no reply, but reads may be waiting for the
+      // values that they wrote.
       if (then?.kind === 'answer') this.textsStored(then.answers, undefined)
       return
     }
@@ -908,7 +1013,7 @@ export class Voter {
     if (then?.kind === 'answer') {
       const isDurable = then.answers.every(({ ballot }) => ballot < this.stored.ceiling)
       assert(isDurable, 'a promise is sent only if it survives a restart')
-      // The agent that made a change is answered before the readers that wait for it.
+      // Reply to the writer before the readers that wait for its value.
       this.outbox.answer(then.to, then.answers)
       this.textsStored(then.answers, then.to.host)
     } else if (then?.kind === 'close') this.close(then.session, then.to, now)
@@ -917,32 +1022,38 @@ export class Voter {
   }
 }
 
-// ---- What a voter keeps: registers, sessions, queues ----
+// ---- In-memory state: registers, sessions, queues ----
 
 interface Register {
   /** The highest ballot that was promised. */
   promised: number
-  /** Who asked for it; undefined after a restart, and where it came with an acceptance or a copy. */
+  /**
+   * The proposer that received the promise. Undefined after a restart, and if the promise came with
+   * an acceptance or a state transfer.
+   */
   to?: Asker | undefined
   /** The ballot in which the value was accepted. */
   at: number
   value: LockValue
 }
 
-/** Most registers of free locks in memory; the one longest unused is forgotten first. */
+/** Maximum number of free lock registers in memory. The least recently used is evicted. */
 export const IDLE_MAX = 4096
 
-/** The registers of one voter by name, with the highest ballots of those that it forgot. */
+/** The registers of one acceptor by name, and an upper bound on the ballots of evicted ones. */
 export class Registers {
-  /** Registers of texts and of held locks; bounded by what each member may hold. */
+  /** Value registers and the registers of held locks; bounded by what each member may hold. */
   private readonly held = new Map<string, Register>()
-  /** Registers of free locks, the longest unused first; bounded by IDLE_MAX. */
+  /** Registers of free locks, least recently used first; bounded by `IDLE_MAX`. */
   private readonly idle = new Map<string, Register>()
   /** All ballots up to this one count as promised, for every name. */
   private base: number
-  /** The same, for names without a register here. */
+  /** All ballots up to this one count as promised for names that have no register in memory. */
   private floor: number
-  /** The highest ballot promised for any name: a copy names it in place of the free registers. */
+  /**
+   * The highest ballot promised for any name. A state transfer sends this instead of the free
+   * registers.
+   */
   highest: number
 
   /** @param base the ceiling on disk, above all ballots promised before a restart */
@@ -969,24 +1080,33 @@ export class Registers {
     found.to = to
   }
 
-  /** Accepts a value, and promises its proposer the next ballot: it can then give the lock back in one round. */
+  /**
+   * Accepts a value and promises the next ballot to its proposer, which can then release the lock
+   * in one round trip.
+   */
   accept(name: string, ballot: number, value: LockValue): void {
     assert(ballot >= this.promisedBallot(name), 'no value is accepted below a promise')
     this.highest = Math.max(this.highest, ballot + 1)
     this.keep(name, { promised: ballot + 1, at: ballot, value })
   }
 
-  /** Takes a register of another voter or of the disk: the later value and the higher promise count, also a forgotten one. */
+  /**
+   * Merges a register from another acceptor or from disk. Keeps the later value and the higher
+   * promise, including the promise of an evicted register.
+   */
   merge({ name, promised, at, value }: CopiedRegister): void {
     this.highest = Math.max(this.highest, promised)
     const found = this.find(name)
     const later = found !== undefined && at <= found.at ? found : { at, value }
-    // Whom this voter has promised a ballot is dropped: the other one may have promised its own to somebody else.
+    // The recipient of the promise is dropped, because the other acceptor may have promised that
+    // ballot to a different proposer.
     const higher = Math.max(promised, found?.promised ?? this.floor)
     this.keep(name, { promised: higher, at: later.at, value: later.value })
   }
 
-  /** Counts all ballots up to this one as promised: other voters may have promised them. */
+  /**
+   * Counts all ballots up to this one as promised, because other acceptors may have promised them.
+   */
   raise(base: number): void {
     this.base = Math.max(this.base, base)
     this.floor = Math.max(this.floor, base)
@@ -997,7 +1117,10 @@ export class Registers {
     return [...this.held.keys()]
   }
 
-  /** The first names of held locks behind `after` that begin with the prefix, in order, as far as their values are wanted. */
+  /**
+   * Returns the first retained names, in order, that sort after `after`, begin with `prefix` and
+   * pass the filter.
+   */
   names(
     after: string,
     prefix: string,
@@ -1034,7 +1157,10 @@ export class Registers {
     this.held.set(name, register)
   }
 
-  /** Keeps a register of a free lock. The oldest may be forgotten, as long as `floor` has its ballots. */
+  /**
+   * Stores the register of a free lock. The oldest may be evicted, as long as `floor` covers its
+   * promise.
+   */
   private keepIdle(name: string, register: Register): void {
     this.idle.delete(name)
     this.idle.set(name, register)
@@ -1046,7 +1172,10 @@ export class Registers {
   }
 }
 
-/** As many of these registers as one message holds. Texts come first in the order, and are large. */
+/**
+ * Cuts a list of register names to what fits in one message. Value registers sort first and are
+ * large.
+ */
 function pieceOf(names: readonly string[]): readonly string[] {
   const texts = names.filter((name) => name < FIRST_LOCK_NAME).length
   return texts === 0 ? names : names.slice(0, Math.min(texts, TEXTS_IN_PIECE))
@@ -1057,16 +1186,18 @@ interface Renewal {
   readonly at: Millis
 }
 
-/** The sessions of all agents as one voter hears them, by its own clock alone. */
+/** One acceptor's view of the sessions of all agents, timed by its own clock alone. */
 export class Sessions {
   private readonly members: Clock
-  /** When this voter started or began to vote: every session counts as heard at that moment. */
+  /** When this acceptor started or began to vote. Every session counts as renewed at that time. */
   private readonly since: Millis
-  /** The last renewal of each host; bounded by the hosts heard within two of the longest ttls. */
+  /**
+   * The last renewal of each host; bounded by the hosts that renewed within twice the longest TTL.
+   */
   private readonly renewals = new Map<HostId, Renewal>()
-  /** The last session of each host that gets no answer any more; bounded by the hosts. */
+  /** The last session of each host whose renewals are rejected; bounded by the hosts. */
   private readonly refused: Map<HostId, SessionId>
-  /** Refused sessions of which the disk has the refusal, so that agents may be told; bounded likewise. */
+  /** Rejected sessions whose revocation is durable and so may be reported; bounded by the hosts. */
   private readonly closed = new Map<HostId, SessionId>()
 
   constructor(members: Clock, since: Millis, refused: readonly SessionId[]) {
@@ -1075,7 +1206,10 @@ export class Sessions {
     this.refused = new Map(refused.map((session) => [session.host, session]))
   }
 
-  /** @returns whether the session may go on */
+  /**
+   * Records a renewal.
+   * @returns false if the session was revoked or superseded
+   */
   renew(session: SessionId, now: Millis): boolean {
     if (this.isRefused(session, now)) return false
     const before = this.renewals.get(session.host)
@@ -1086,13 +1220,15 @@ export class Sessions {
   }
 
   /**
-   * Whether this session ends the refusal of an earlier one: its host has gone on to it, and takes no
-   * answer to the earlier one any more.
+   * Drops the revocation of an earlier session of the same host. The host has moved on to `session`
+   * and ignores replies to the earlier one.
+   * @returns whether a revocation was dropped
    */
   forgives(session: SessionId, now: Millis): boolean {
     const refused = this.refused.get(session.host)
     if (refused === undefined || !this.isBefore(refused, session, now)) return false
-    // The host has gone on. A session of a clock far ahead would count as the later one once that time has come.
+    // Drop it now: a session from a clock that was far ahead would count as the later one once that
+    // time is reached.
     this.closed.delete(session.host)
     return this.refused.delete(session.host)
   }
@@ -1102,7 +1238,7 @@ export class Sessions {
   }
 
   // ANCHOR: left
-  /** How long until this voter may call the session over; 0 when it may. */
+  /** Returns the time until this acceptor may revoke the session, or 0 if it may do so now. */
   left(session: SessionId, now: Millis): Millis {
     if (this.isOver(session, now)) return 0
     return Math.max(0, this.heardAt(session) + session.ttl * (1 + DRIFT) - now)
@@ -1113,7 +1249,9 @@ export class Sessions {
     return now - this.heardAt(session)
   }
 
-  /** Whether this voter has closed the session, or the host gave it up by beginning a later one. */
+  /**
+   * Whether this acceptor has revoked the session, or its host has superseded it with a later one.
+   */
   isOver(session: SessionId, now: Millis): boolean {
     const closed = this.closed.get(session.host)
     if (closed !== undefined && !this.isBefore(closed, session, now)) return true
@@ -1121,7 +1259,10 @@ export class Sessions {
     return renewal !== undefined && this.isBefore(session, renewal.session, now)
   }
 
-  /** @returns the last refused session of its host, which stands for all before it: a later one may be refused already */
+  /**
+   * @returns the host's last rejected session, which covers all earlier ones and may be later than
+   *   `session`
+   */
   refuse(session: SessionId, now: Millis): SessionId {
     if (!this.isRefused(session, now)) this.refused.set(session.host, session)
     return this.refused.get(session.host) ?? session
@@ -1147,21 +1288,26 @@ export class Sessions {
       : this.since
   }
 
-  /** Forgets sessions that have been silent for twice their ttl, and so are over in any case. */
+  /**
+   * Drops sessions that have not been renewed for twice their TTL, and so have certainly expired.
+   */
   private prune(now: Millis): void {
     for (const [host, { session, at }] of this.renewals)
       if (now - at > session.ttl * 2) this.renewals.delete(host)
   }
 }
 
-/** Most questions about one text that wait for the disk; further ones get no answer, and come again. */
+/**
+ * Maximum number of reads of one register that wait for the disk. Further reads get no reply and
+ * are retried.
+ */
 const READERS_MAX = 1000
 
-/** The questions about one text that wait for the disk, or for a change. */
+/** The reads of one value register that wait for the disk or for a change. */
 export class Readers {
-  /** The last question of each agent that waits for a change; bounded by the members. */
+  /** The latest long poll of each agent; bounded by the members. */
   private readonly following = new Map<HostId, BodyOf<'read'>>()
-  /** Questions that only wait for the disk, by agent and query; at most READERS_MAX. */
+  /** Keyed by agent and query ID; at most `READERS_MAX`. */
   private readonly others = new Map<string, readonly [HostId, BodyOf<'read'>]>()
 
   add(host: HostId, asked: BodyOf<'read'>): void {
@@ -1182,35 +1328,44 @@ interface Offer {
 }
 
 interface Waiter {
-  /** How often the agent was told that the lock is free, since it last asked for it. */
+  /** How often the agent was notified that the lock is free since its last request. */
   told: number
   askedAt: Millis
 }
 
-/** Most waiting agents, over all locks. A further one is not told of a free lock, and asks again by itself. */
+/**
+ * Maximum number of waiters across all locks. Further waiters are not notified of a free lock, and
+ * rely on their own retries.
+ */
 const WAITING_MAX = 100_000
-/** Agents that are told of a free lock, each to try a little later: the first may be gone. */
+/**
+ * Number of waiters that are first notified of a free lock. More than one, because the first may be
+ * gone; their attempts are staggered.
+ */
 const TOLD = 3
-/** An agent that was told or passed over this often, and said nothing, counts as gone. */
+/** A waiter that was notified or skipped this often without a new request is considered gone. */
 const TOLD_IN_VAIN = 3
-/** Most locks that a holder is asked for with one renewal; the rest follow with the next. */
+/**
+ * Maximum number of wanted locks reported to a holder per renewal. The rest follow with the next
+ * renewal.
+ */
 const WANTED = 16
-/** Bytes that the smallest datagram has for them, and those of one beside its name. */
+/** Space for the wanted locks in the smallest datagram. */
 const WANTED_BYTES = 380
 const GRANT_BYTES = 10
 
 /**
- * The agents that wait for locks, in the order in which they came. It is kept in memory alone: waiting
- * agents ask again, so a restarted voter soon knows them.
+ * The agents that wait for each lock, in order of arrival. Kept only in memory: waiters repeat
+ * their requests, so a restarted acceptor soon rebuilds the queues.
  */
 export class Queues {
-  /** Waiting agents by name of the lock; bounded by WAITING_MAX. */
+  /** Keyed by lock name; bounded by `WAITING_MAX`. */
   private readonly lines = new Map<string, LinkedQueue<HostId, Waiter>>()
   private count = 0
-  /** By holder, the token of each of its locks that somebody waits for; bounded by WAITING_MAX. */
+  /** For each holder, the tokens of its locks that have waiters; bounded by `WAITING_MAX`. */
   private readonly wanted = new Map<HostId, Map<string, number>>()
 
-  /** @returns whether there is room for the agent */
+  /** @returns false if the limit on waiters is reached */
   join(name: string, host: HostId, now: Millis): boolean {
     const line = this.lines.get(name) ?? new LinkedQueue<HostId, Waiter>()
     const waiter = line.get(host)
@@ -1237,7 +1392,7 @@ export class Queues {
     return this.lines.get(name)?.size ?? 0
   }
 
-  /** Those in line that have asked since this time. */
+  /** Returns the waiters whose last request was at or after `since`. */
   hosts(name: string, since: Millis): readonly HostId[] {
     const line = [...(this.lines.get(name) ?? [])]
     return line.filter(([, { askedAt }]) => askedAt >= since).map(([host]) => host)
@@ -1247,7 +1402,10 @@ export class Queues {
     return this.lines.keys()
   }
 
-  /** The agents to be told that a lock is free, the first in line first, and last who was told before and said nothing. */
+  /**
+   * Picks the waiters to notify of a free lock, in queue order, with those that ignored an earlier
+   * offer last. Removes waiters that have ignored too many.
+   */
   next(name: string, most: number): readonly HostId[] {
     const fresh: HostId[] = []
     const silent: HostId[] = []
@@ -1259,13 +1417,13 @@ export class Queues {
     return [...fresh, ...silent].slice(0, most)
   }
 
-  /** Notes that the holder is to hear of agents that wait for this grant. */
+  /** Records that the holder should be notified that this grant has waiters. */
   want(holder: HostId, { name, token }: LockGrant): void {
     const wanted = this.wanted.get(holder) ?? new Map<string, number>()
     this.wanted.set(holder, wanted.set(name, token))
   }
 
-  /** The grants that a holder is asked for with the answer to its renewal. */
+  /** Removes and returns the wanted grants to report in the reply to a holder's renewal. */
   takeWanted(holder: HostId): readonly LockGrant[] {
     const wanted = this.wanted.get(holder)
     if (wanted === undefined) return []
@@ -1290,7 +1448,7 @@ export class Queues {
   }
 }
 
-/** How long the others leave a text to the agent whose turn it is. Its change is made within a few round trips. */
+/** How long one writer has a value register to itself. A write takes only a few round trips. */
 const TURN: Millis = 1000
 
 type Waiting = readonly [asker: Asker, ask: AskOf<'prepare'>]
@@ -1298,16 +1456,20 @@ type Waiting = readonly [asker: Asker, ask: AskOf<'prepare'>]
 interface Turn {
   readonly host: HostId
   until: Millis
-  /** Agents that wait for theirs, with their last question, in the order in which they came; bounded by the members. */
+  /**
+   * The writers waiting for a turn, with their latest request, in order of arrival; bounded by the
+   * members.
+   */
   readonly line: Map<HostId, Waiting>
 }
 
 /**
- * Whose turn it is to change a text. Ballots that begin side by side would outrank each other, and on slow links none
- * would ever succeed. A turn ends with the change, or when its agent has nothing to change.
+ * Makes the writers of a value register take turns. Concurrent ballots would preempt each other,
+ * and on slow links none would ever succeed. A turn ends with the write, or when the writer has
+ * nothing to write.
  */
 export class TextTurns {
-  /** By name; bounded by the texts. */
+  /** Keyed by register name; bounded by the value registers. */
   private readonly turns = new Map<string, Turn>()
 
   get wakeAt(): Millis {
@@ -1316,7 +1478,7 @@ export class TextTurns {
     return at
   }
 
-  /** @returns whether it is this agent's turn now; else it waits in line */
+  /** @returns whether the requester now has the turn. If not, it is queued. */
   take(asker: Asker, ask: AskOf<'prepare'>, now: Millis): boolean {
     const { host } = asker
     const turn = this.turns.get(ask.name)
@@ -1337,14 +1499,17 @@ export class TextTurns {
     if (turn?.until === 0 && turn.line.size === 0) this.turns.delete(name)
   }
 
-  /** The text has changed, and those in line have nothing left to replace. @returns whether there were some */
+  /**
+   * Clears the queue after a write, because the queued compare-and-sets can no longer match.
+   * @returns whether any writer was queued
+   */
   end(name: string): boolean {
     const turn = this.turns.get(name)
     this.turns.delete(name)
     return turn !== undefined && turn.line.size > 0
   }
 
-  /** The first in each line whose turn has come. */
+  /** Returns the first writer of each queue whose current turn has ended. */
   due(now: Millis): readonly Waiting[] {
     const due: Waiting[] = []
     for (const { until, line } of this.turns.values()) {

@@ -1,11 +1,12 @@
 /**
- * The committee that votes in a large cluster: beyond fifty members the record names nine voters, spread
- * over racks. The digest of the parent record gives the order in which seats are filled, so every node
- * fills them alike. A voter keeps its seat until it leaves or is relieved.
+ * Chooses the ring voters and the lock voters. Beyond fifty members, the record names a committee
+ * of nine ring voters, spread over racks. Candidates are ranked by the parent record's digest, so
+ * every node chooses the same ones. A voter stays on the committee until it leaves or is replaced.
  *
- * The voters of the locks, one, three or five members, are seated likewise. New ones copy the registers of the committee before
- * them, and no seat changes meanwhile. If a majority of the voters that had the registers is gone, all registers begin empty.
- * A voter whose disk is an old copy says so itself, and counts as one that is gone.
+ * The one, three or five lock voters are chosen in the same way. New lock voters copy the registers
+ * from the previous set (the handover), and the set does not change meanwhile. If a majority of the
+ * voters that had the registers is gone, all registers are reset. A lock voter that reports a stale
+ * disk counts as gone.
  */
 import { scramble } from '../../base/random.js'
 import { hostIdWords, type HostId } from '../../gossip/identity.js'
@@ -22,16 +23,17 @@ import { done, noEffect, waits, type RequestVerdict, type Acks, type PlanStep } 
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 
-/** In a cluster of at most this many members all vote: more would make a ballot slow. */
+/** Up to this cluster size, all members vote. More voters would make ballots slow. */
 export const ALL_VOTE = 50
-/** Members of the committee of a larger cluster: a majority survives the loss of four. */
+/** Ring voters in a larger cluster. A majority survives the loss of four. */
 export const SEATS = 9
 
 /**
- * The record with a full committee where it needs one.
+ * Returns the record with a full committee if the cluster is large enough to need one, and without
+ * one otherwise.
  *
- * @param seed the digest of the parent
- * @param shunned members that get no seat, and lose theirs
+ * @param seed the parent record's digest
+ * @param shunned members to exclude from the committee
  */
 export function seated(
   record: RingRecord,
@@ -64,12 +66,12 @@ export function judgeReplaceVoters(
 }
 
 /**
- * Fills seats one by one, each from the rack that has the fewest so far.
+ * Selects voters one at a time, each from the rack that has the fewest so far.
  *
- * @param kept members that keep their seats
- * @param open candidates for the other seats
- * @param seats how many there are, the kept ones included
- * @param seed a digest that decides among candidates of one rack
+ * @param kept members that remain voters
+ * @param open candidates for the vacancies
+ * @param seats the total number of voters, including those in `kept`
+ * @param seed a digest that breaks ties between candidates
  */
 export function fill(
   kept: readonly RecordMember[],
@@ -95,28 +97,28 @@ function rackOf({ dc, rack }: RecordMember): string {
   return JSON.stringify([dc, rack])
 }
 
-/** The members by their rank under a digest, lowest first. */
+/** Sorts members by `rankHash`, lowest first. */
 export function inOrder(members: readonly RecordMember[], seed: string): RecordMember[] {
   const ranked = members.map((member) => ({ member, rank: rankHash(member.hostId, seed) }))
   return ranked.sort((a, b) => a.rank - b.rank).map(({ member }) => member)
 }
 
 /**
- * The rank of a node under a digest, 32 bits: every node computes the same order without a message,
- * and each record gives another one.
+ * Returns a node's 32-bit rank under a digest. All nodes compute the same order without
+ * communicating, and each record gives a different order.
  */
 export function rankHash(hostId: HostId, seed: string): number {
   return [parseInt(seed.slice(0, 8) || '0', 16), ...hostIdWords(hostId)].reduce(scramble)
 }
 
-// ---- The voters of the locks ----
+// ---- Lock voters ----
 
 /**
- * The step that changes the lock voters, or undefined if they stay the same.
+ * Returns the step that changes the lock voters, or undefined if they stay the same.
  *
- * @param epoch that the record will have
- * @param seed the digest of its parent
- * @param acks by which voters tell that their disks are old copies
+ * @param epoch the epoch of the record being planned
+ * @param seed the parent record's digest
+ * @param acks includes the reports of lock voters with stale disks
  */
 export function withLockVoters(
   record: RingRecord,
@@ -144,7 +146,9 @@ export function withLockVoters(
   return { record: { ...record, locks: next }, reason }
 }
 
-/** Seats voters whose registers begin empty: the first ones, or after the loss of a majority. */
+/**
+ * Chooses lock voters that start with empty registers: initially, or after the loss of a majority.
+ */
 export function seatedAnew(
   record: RingRecord,
   epoch: number,
@@ -164,17 +168,23 @@ export function seatedAnew(
   return { record: { ...record, locks: next }, reason }
 }
 
-/** The name by which new voters acknowledge their copy of the registers; undefined: none is due. */
+/**
+ * Returns the ID under which new lock voters acknowledge that they have copied the registers, or
+ * undefined if no handover is in progress.
+ */
 export function handoverOf({ locks }: RingRecord): string | undefined {
   return locks === null || locks.before.length === 0 ? undefined : handoverName(locks.since)
 }
 
-/** @param since the epoch that seated the new voters */
+/** @param since the epoch at which the new lock voters were chosen */
 export function handoverName(since: number): string {
   return `locks@${since}`
 }
 
-/** The name by which a lock voter tells that its disk is an old copy; undefined: the ring cannot take its seat yet. */
+/**
+ * Returns the acknowledgement ID by which a lock voter reports a stale disk. Undefined if there are
+ * no lock voters, or the feature level does not support replacing them.
+ */
 export function oldLocksOf({
   locks,
   features,
@@ -184,7 +194,10 @@ export function oldLocksOf({
     : `old-locks@${locks.since}`
 }
 
-/** The record once a majority of the new voters has copied the registers; undefined before. */
+/**
+ * Returns the step that ends the handover, once a majority of the new lock voters has copied the
+ * registers.
+ */
 export function handedOver(
   record: RingRecord,
   { copied }: Pick<Acks, 'copied'>,
@@ -198,12 +211,12 @@ export function handedOver(
   return { record: { ...record, locks: { ...locks, before: [] } }, reason }
 }
 
-/** Whether a member is a lock voter, or was one of the committee that is still being copied from. */
+/** Whether a member is a lock voter, or a previous one that the handover still copies from. */
 export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean {
   return locks !== null && [...locks.voters, ...locks.before].includes(hostId)
 }
 
-/** Whether a majority is of no use any more, of the lock voters or of the committee they copy from. */
+/** Whether the current or the previous lock voters lack a usable majority. */
 function isLost(locks: LockVoters, isUseless: (hostId: HostId) => boolean): boolean {
   return findLostLockQuorum(locks, isUseless) !== undefined
 }
@@ -219,14 +232,17 @@ export function findLostLockQuorum(
   })
 }
 
-/** Whether a member never answers again. A leaving one does: it hands its registers over first. */
+/**
+ * Whether a member will never respond again. False for a leaving member, which first hands its
+ * registers over.
+ */
 function isGone(record: RingRecord, hostId: HostId): boolean {
   const state = memberOf(record, hostId)?.state
   if (state === undefined || state === 'lost') return true
   return record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
 }
 
-/** Members that may take a seat, or keep it. */
+/** Returns the members that may become or remain lock voters. */
 function eligible(record: RingRecord): HostId[] {
   return record.members
     .filter(({ hostId, state }) => state === 'normal' && !isGone(record, hostId))

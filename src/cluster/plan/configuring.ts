@@ -1,7 +1,7 @@
 /**
- * Judges changes of settings: the cluster's own, and those that users name themselves. A value that users
- * give must fit into the record, which every node holds and sends whole, and into the fact that carries
- * the pending change.
+ * Plans changes of built-in and custom cluster settings. A custom value must fit into the ring
+ * record, which every node stores and sends whole, and into the metadata entry that carries the
+ * pending request.
  */
 import { utf8Length } from '../../base/utf8.js'
 import { canonicalValue, problemOf, isOwn, ownPart } from '../cluster-settings.js'
@@ -11,16 +11,18 @@ import { cutShort, type ConfigEntry, type RingRecord } from '../record/record.js
 import { hasRoom, overfull, RESET_SETTINGS } from './room.js'
 import { command, done, reject, noEffect, type RequestVerdict } from './step.js'
 
-/** Longest name that users give, after `app.`; SETTING_NAME_BYTES has room for both. */
+/** Longest custom name after the `app.` prefix. `SETTING_NAME_BYTES` allows for both. */
 const NAME_BYTES = 64
-/** Bytes of all settings that users name, names and values together: every record carries them. */
+/**
+ * Limit on the names and values of all custom settings together, since every record contains them.
+ */
 const ALL_BYTES = 65_536
-/** Characters of a value that the record repeats in its reason for the change. */
+/** How many characters of a value the record quotes in its reason for the change. */
 const VALUE_SHOWN = 60
 
 /**
- * Characters that no name has: controls, spaces and lone surrogates. Listed by number, since classes
- * of characters change with the version of Unicode, and all nodes must judge alike.
+ * Control characters, spaces and lone surrogates. Listed by code point, because character classes
+ * change between Unicode versions and all nodes must reach the same decision.
  */
 const UNFIT = /[\u0000-\u0020\u007f-\u00a0\ud800-\udfff]/u
 /** A lone surrogate, which UTF-8 cannot encode. */
@@ -44,7 +46,7 @@ export function judgeConfigure(record: RingRecord, name: string, value: string):
   )
 }
 
-/** Judges a setting that users name themselves. @param value '' unsets it */
+/** @param value '' unsets the setting */
 function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdict {
   const problem = problemWith(record, name, value)
   if (problem !== undefined) return problem
@@ -60,8 +62,8 @@ function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdi
       { code: 'app-setting.total-too-large', setting: name, bytes, limit: ALL_BYTES },
       RESET_SETTINGS,
     )
-  // A proposal carries the pending intents beside the record, with the values in them. However short this value is,
-  // the next may be the longest, and even a proposal that refuses it has to fit.
+  // A proposal carries the pending requests, with their values, next to the record. Reserve space
+  // for a value of maximum length, because even a proposal that rejects the next value must fit.
   if (value !== '' && !hasRoom(next, SETTING_VALUE_BYTES))
     return (
       overfull(next) ??
@@ -72,7 +74,10 @@ function judgeOwn(record: RingRecord, name: string, value: string): RequestVerdi
   return done(next, { code: 'app-setting.set', setting: name, value: shortened })
 }
 
-/** The settings with one of them changed, in order of name. @param value '' removes the setting */
+/**
+ * Returns the entries with one setting changed, sorted by name.
+ * @param value '' removes the setting
+ */
 function withEntry(
   config: readonly ConfigEntry[],
   name: string,

@@ -1,7 +1,6 @@
 /**
- * What a movement touches: for every range whose replicas change, the replicas before and after.
- * The barriers of a movement are majorities of these sets, counted in each datacenter because
- * LOCAL_QUORUM is.
+ * Computes the ranges that a movement affects, with their replicas before and after. The movement's
+ * barriers wait for majorities of these replica sets, counted per datacenter as for LOCAL_QUORUM.
  */
 import { at } from '../../base/assert.js'
 import { grouped } from '../../base/grouped.js'
@@ -18,19 +17,21 @@ import { majority, type Move, type RecordKeyspace, type RingRecord } from '../re
 import { replicationAfter, ringAfterMove, ringOf } from './layout.js'
 
 interface Footprint {
-  /** Who gains a range, or must be brought up to date in one, in order of host id. */
+  /** The nodes that gain a range or need a refill, ordered by host ID. */
   readonly targets: readonly HostId[]
-  /** Who holds a touched range before or after, in order of host id. */
+  /**
+   * The nodes that replicate an affected range before or after the movement, ordered by host ID.
+   */
   readonly parties: readonly HostId[]
-  /** The sets of replicas that touched ranges have before the movement, by datacenter, each once. */
+  /** The distinct replica sets, per datacenter, of the affected ranges before the movement. */
   readonly olds: readonly ReplicaGroup[]
-  /** The sets that they have after the movement. */
+  /** The same after the movement. */
   readonly news: readonly ReplicaGroup[]
-  /** Data copied, as a share of the ring, over all keyspaces. */
+  /** Data streamed, as a fraction of the ring, summed over all keyspaces. */
   readonly share: number
 }
 
-/** A footprint with what it depends on beside the members and the movement. */
+/** A cached result, with the inputs that are not part of the cache key. */
 interface Measured {
   readonly keyspaces: RingRecord['keyspaces']
   readonly features: number
@@ -38,8 +39,8 @@ interface Measured {
 }
 
 /**
- * Footprints by list of members, then by id and nodes of the movement. A plan and the records that follow it
- * share the list of members, and so the footprints.
+ * Keyed by member list, then by the movement's ID and nodes. A plan and the records that follow it
+ * share the member list, and so the cached results.
  */
 const footprints = new WeakMap<RingRecord['members'], Map<string, Measured>>()
 
@@ -47,7 +48,8 @@ export function footprintOf(record: RingRecord, move: Move): Footprint {
   const { members, keyspaces, features } = record
   const all = footprints.get(members) ?? new Map<string, Measured>()
   footprints.set(members, all)
-  // A removal may take in the nodes of another one, so two plans can give one id different nodes.
+  // A removal may absorb the nodes of another, so the same ID can have different nodes in two
+  // plans.
   const key = `${move.id} ${move.nodes.join()}`
   const held = all.get(key)
   if (held?.keyspaces === keyspaces && held.features === features) return held.footprint
@@ -56,17 +58,17 @@ export function footprintOf(record: RingRecord, move: Move): Footprint {
   return footprint
 }
 
-/** What is copied in one keyspace, and from whom. */
+/** Returns the ranges of a keyspace that the movement streams, with their sources. */
 export function transfersOf(record: RingRecord, move: Move, keyspace: RecordKeyspace): Transfer[] {
   return transfer(...placementsOf(record, move, keyspace))
 }
 
-/** What the replicas that stay in a range copy before others leave it. */
+/** Returns what the remaining replicas of a range must stream before other replicas leave it. */
 export function refillsOf(record: RingRecord, move: Move, keyspace: RecordKeyspace): Refill[] {
   return refills(record, ...placementsOf(record, move, keyspace))
 }
 
-/** Where the copies of a keyspace are before the movement, and where they are after it. */
+/** Returns a keyspace's replica placement before and after the movement. */
 export function placementsOf(
   record: RingRecord,
   move: Move,
@@ -78,7 +80,7 @@ export function placementsOf(
   ]
 }
 
-/** Whether a movement takes the last copy of a keyspace. */
+/** Whether the movement would leave the keyspace without any replica. */
 export function isEmptied(record: RingRecord, move: Move, keyspace: RecordKeyspace): boolean {
   const [before, after] = placementsOf(record, move, keyspace)
   return before.width > 0 && after.width === 0
@@ -86,9 +88,9 @@ export function isEmptied(record: RingRecord, move: Move, keyspace: RecordKeyspa
 
 function measure(record: RingRecord, move: Move): Footprint {
   const targets = new Set<HostId>()
-  /** Sets of replicas by their host ids, before and after; at most one for each range and datacenter. */
+  /** Replica sets before and after, keyed by host IDs. At most one per range and datacenter. */
   const [olds, news] = [new Map<string, ReplicaGroup>(), new Map<string, ReplicaGroup>()]
-  /** Placements before and after: keyspaces of one replication share them, and touch the same. */
+  /** Keyspaces with the same replication share their placements, so each pair is processed once. */
   const seen = new Map<Placement, Placement>()
   for (const keyspace of record.keyspaces) {
     const [before, after] = placementsOf(record, move, keyspace)
@@ -141,12 +143,15 @@ function copiedBy(record: RingRecord, move: Move): number {
   return copies.reduce((sum, { share }) => sum + share, 0)
 }
 
-/** Replicas of some range in one datacenter, in order of host id; a majority of them decides. */
+/**
+ * The replicas of a range in one datacenter, ordered by host ID. Barriers wait for a majority of
+ * each group.
+ */
 export type ReplicaGroup = readonly HostId[]
 
-// ---- Which movements may go on together ----
+// ---- Which movements may run concurrently ----
 
-/** The tokens that a movement sets, lifts or gives to another. */
+/** Returns the tokens that a movement adds, removes or reassigns. */
 function touched(ring: Ring, changes: readonly PendingChange[]): Token[] {
   return changes.flatMap((change) => {
     switch (change.kind) {
@@ -161,7 +166,6 @@ function touched(ring: Ring, changes: readonly PendingChange[]): Token[] {
   })
 }
 
-/** Tokens that are in one list and not in the other. */
 function moved(before: readonly Token[], after: readonly Token[]): Token[] {
   const missing = (from: readonly Token[], of: readonly Token[]): Token[] => {
     const there = new Set(from.map(textOf))
@@ -171,10 +175,13 @@ function moved(before: readonly Token[], after: readonly Token[]): Token[] {
 }
 
 /**
- * The first two movements that depend on each other, by their places in the list; undefined when all may go on together: each
- * range is changed by at most one, in whatever order they finish. The replicas of a range are found by a walk over tokens, so a
- * movement matters to it only if it sets or lifts a token on that walk. The walk is longest on the sparsest ring, which lacks all
- * tokens of the movements.
+ * Returns the indexes of the first two movements that conflict. Undefined if all may run
+ * concurrently, because each range is changed by at most one of them, in whatever order they
+ * finish.
+ *
+ * A range's replicas are found by walking the ring, so a movement affects the range only if it adds
+ * or removes a token on that walk. The walk is longest on the sparsest ring, the one without any of
+ * the movements' tokens.
  */
 export function clash(
   ring: Ring,
@@ -188,7 +195,8 @@ export function clash(
   const dense = joins.reduce((held, claim) => held.with(claim), ring)
   for (const replication of replications) {
     const [few, many] = [placed(sparse, replication), placed(dense, replication)]
-    // The number of nodes or racks decides how far a walk goes, so every range may depend on every movement.
+    // The number of nodes or racks determines the length of a walk, so if it changes, any range may
+    // depend on any movement.
     if (JSON.stringify(few.quotas) !== JSON.stringify(many.quotas)) return [0, 1]
     const found = overlap(few, tokens)
     if (found !== undefined) return found
@@ -241,12 +249,13 @@ function metTwice(
   return undefined
 }
 
-// ---- Refills: copies to replicas that keep their range ----
+// ---- Refills: streaming to replicas that keep their range ----
 
 /**
- * The refills that a change of placement needs: where ranges lose replicas, and at a change between SimpleStrategy and
- * NetworkTopologyStrategy, since quorums are then counted by datacenter: two of three replicas acknowledged a row, and the
- * third may be the only one of its datacenter, and so a quorum by itself.
+ * Returns the refills that a placement change needs. They are needed if ranges lose replicas, and
+ * at a switch between SimpleStrategy and NetworkTopologyStrategy, which changes how quorums are
+ * counted. For example, two of three replicas have acknowledged a row, and the third is the only
+ * one in its datacenter and so becomes a quorum by itself.
  */
 export function refills(record: RingRecord, before: Placement, after: Placement): Refill[] {
   if (!isThinned(record, before, after)) return []
@@ -254,8 +263,9 @@ export function refills(record: RingRecord, before: Placement, after: Placement)
 }
 
 /**
- * Whether the strategy changes, and with it the sets that quorums are counted in: SimpleStrategy
- * knows no datacenters. Below level 3 planners ignore that, and all must plan alike.
+ * Whether the replication strategy changes, and with it the groups in which quorums are counted
+ * (SimpleStrategy ignores datacenters). Always false below feature level 3, because older planners
+ * ignore this and all must produce the same plan.
  */
 export function isRecounted(
   { features }: Pick<RingRecord, 'features'>,

@@ -1,4 +1,4 @@
-/** Judges intents to create and drop a keyspace against a record. */
+/** Plans requests to create, alter and drop a keyspace. */
 import type { AdvisedStep } from '../../base/advice.js'
 import {
   describeReplication,
@@ -14,7 +14,10 @@ import { changesOf, ringOf } from './layout.js'
 import { movement } from './membership.js'
 import { command, done, reject, noEffect, waits, type RequestVerdict } from './step.js'
 
-/** The planner compares every range in each replication, so its work grows with the keyspaces. */
+/**
+ * The planner compares every range under each replication, so its work grows with the number of
+ * keyspaces.
+ */
 const KEYSPACES_MAX = 256
 
 export function judgeCreate(
@@ -47,7 +50,8 @@ export function judgeCreate(
   const keyspaces = [...record.keyspaces, created]
   keyspaces.sort((a, b) => (a.name < b.name ? -1 : 1))
   const next = { ...record, keyspaces }
-  // With one or two copies, the barriers of a removal would wait for the very node that it removes.
+  // With one or two replicas, the barriers of a running removal would wait for the node being
+  // removed.
   const held = record.moves.find((move) => lostBy(next, move).length > 0)
   if (held !== undefined && hasFeature(record.features, 'noWaitForDeadNodes'))
     return waits({ code: 'wait.keyspace-without-quorum', move: moveValues(record, held) }, held.id)
@@ -61,7 +65,10 @@ export function judgeCreate(
   })
 }
 
-/** Changes the replication by a movement: new replicas copy their ranges before reads go to them. */
+/**
+ * Changes the replication through a movement, so that new replicas stream their ranges before they
+ * serve reads.
+ */
 export function judgeAlter(
   record: RingRecord,
   id: string,

@@ -1,6 +1,6 @@
 /**
- * The ring that a record describes, and the ring that one of its movements leads to. Joining members
- * have no tokens in the ring yet.
+ * Derives the token ring from a ring record, as it is now and as it will be after a movement.
+ * Joining members have no tokens in the ring yet.
  */
 import { known } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -18,7 +18,7 @@ import {
   type RingRecord,
 } from '../record/record.js'
 
-/** Rings by list of members: records that differ in other things share the list, and the ring. */
+/** Keyed by member list, which records that differ only in other fields share. */
 const rings = new WeakMap<RingRecord['members'], Ring>()
 
 export function ringOf({ members }: RingRecord): Ring {
@@ -29,10 +29,10 @@ export function ringOf({ members }: RingRecord): Ring {
   return ring
 }
 
-/** Rings after a movement, by list of members and movement. */
+/** Keyed by member list, then by movement. */
 const ringsAfter = new WeakMap<RingRecord['members'], WeakMap<Move, Ring>>()
 
-/** The ring with the movement done. */
+/** Returns the token ring as it will be once the movement has completed. */
 export function ringAfterMove(record: RingRecord, move: Move): Ring {
   const byMove = ringsAfter.get(record.members) ?? new WeakMap<Move, Ring>()
   ringsAfter.set(record.members, byMove)
@@ -51,7 +51,7 @@ export function ringMember({ hostId, dc, rack, weight }: RecordMember): Member {
   return { id: hostId, dc, rack, weight: weight / 1000 }
 }
 
-/** The changes that a movement makes to the ring when it ends. */
+/** Returns the changes that a movement makes to the token ring when it completes. */
 export function changesOf(record: RingRecord, move: Move): PendingChange[] {
   const member = (hostId: HostId): Member =>
     ringMember(known(memberOf(record, hostId), `member ${hostId} of a movement`))
@@ -74,8 +74,8 @@ export function changesOf(record: RingRecord, move: Move): PendingChange[] {
 }
 
 /**
- * The ring after some changes. A rebalance passes tokens between members, so all its changes are made
- * at once: one after the other, a token would have two owners in between.
+ * A rebalance passes tokens between members, so its changes are applied together. Applied one by
+ * one, they would temporarily give a token two owners.
  */
 export function ringAfter(ring: Ring, changes: readonly PendingChange[]): Ring {
   const moved = new Map(
@@ -88,25 +88,29 @@ export function ringAfter(ring: Ring, changes: readonly PendingChange[]): Ring {
     .reduce(changed, moved.size === 0 ? ring : Ring.of(claims()))
 }
 
-/** How many copies the keyspace keeps once the movement is done. */
+/** Returns the keyspace's replication once the movement has completed. */
 export function replicationAfter({ alters }: Move, keyspace: RecordKeyspace): Replication {
   const alike = alters !== null && labelOf(alters) === labelOf(keyspace)
   return alike ? alters.replication : keyspace.replication
 }
 
-/** The replications of all keyspaces, in order of name. */
+/** Returns the replication of each keyspace, ordered by keyspace name. */
 export function replicationsOf(record: RingRecord): Replication[] {
   return record.keyspaces.map(({ replication }) => replication)
 }
 
-/** Copies by datacenter; '' stands for the whole ring, where a replication knows no datacenters. */
+/**
+ * Returns the replication factor per datacenter. For SimpleStrategy the datacenter is '', meaning
+ * the whole ring.
+ */
 export function copiesOf(replication: Replication): (readonly [dc: string, copies: number])[] {
   return factorsOf(replication).map(([dc, { all }]) => [dc, all] as const)
 }
 
 /**
- * The replication that new tokens are placed for: in each datacenter the most copies that any
- * keyspace keeps there, or the default of a keyspace. Where all keyspaces ignore datacenters and racks, so does this.
+ * Returns the replication to optimize for when allocating tokens: in each datacenter, the highest
+ * replication factor of any keyspace, or the default. It is SimpleStrategy if all keyspaces use
+ * that.
  */
 export function allocationOf(record: RingRecord, dcs: readonly string[]): Replication {
   const replications = replicationsOf(record)

@@ -1,4 +1,6 @@
-/** Judges intents to join, leave, remove and replace a member against a record. */
+/**
+ * Plans requests to join, decommission, remove and replace members, and to change feature levels.
+ */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import { allocate, DEFAULT_TOKENS } from '../../ring/allocate.js'
@@ -92,7 +94,10 @@ export function judgeLeave(
   return begin(leaving, move, (start) => ({ code: 'leave.started', node, start }))
 }
 
-/** The next step for an operator who wants to be rid of a joining node. */
+/**
+ * Returns the command that cancels a node's join, as advice for an operator who wants to remove
+ * that node.
+ */
 function undoing({ moves }: RingRecord, hostId: HostId): AdvisedStep {
   const join = moves.find((move) => newcomersOf(move).includes(hostId))
   return command('to cancel the join', 'cancel', join?.id ?? 'ID')
@@ -115,7 +120,8 @@ export function judgeRemove(
   }
   if (standing(record, there) === 0)
     return reject({ code: 'remove.all-members' }, 'Keep at least one node.')
-  // A recovery may wait for these nodes. While nobody reads its copies, it begins again without them.
+  // A recovery may be stuck waiting for these nodes. Until its new replicas serve reads, it can
+  // restart without them.
   const stuck = record.moves.find((move) => move.stage === 'prepare' && isIrrevocable(record, move))
   const isAgain = stuck !== undefined && loseData && there.some((it) => !stuck.nodes.includes(it))
   const nodes = isAgain ? distinct([...stuck.nodes, ...there]) : there
@@ -137,7 +143,7 @@ export function judgeReplace(
   const old = memberOf(record, hostId)
   if (old === undefined) return noEffect({ code: 'node.not-member', node: nameIn(record, hostId) })
   if (old.state !== 'normal') {
-    // What a recovery has given up cannot be cancelled.
+    // The removal of a member lost in a recovery cannot be cancelled.
     const asNewNode = msg`Start the new agent without ${setting('replace')}, so that it joins as a new node.`
     return reject(
       { code: 'replace.wrong-state', node: old.name, state: old.state },
@@ -163,12 +169,12 @@ export function judgeReplace(
   }))
 }
 
-/** Why a newcomer cannot join, if so: found out before tokens are placed, which takes long. */
+/** Returns why a node cannot join, if any reason applies. Runs before the slow token allocation. */
 export function turnedAway(record: RingRecord, who: Newcomer): RequestVerdict | undefined {
   return unwelcome(record, who) ?? crowded(withMember(record, newMember(who)), who.tokens)
 }
 
-/** Why a newcomer can neither join nor replace a member, if so. */
+/** Returns why a node can neither join nor replace a member, if any reason applies. */
 function unwelcome(record: RingRecord, who: Newcomer): RequestVerdict | undefined {
   const banned = bannedIn(record, who.hostId)
   if (banned !== undefined) {
@@ -184,7 +190,7 @@ function unwelcome(record: RingRecord, who: Newcomer): RequestVerdict | undefine
   return comes && waits({ code: 'wait.already-replacing', node: who.name, id: comes.id })
 }
 
-/** The member that a newcomer becomes. Its weight is its tokens by those of an ordinary node. */
+/** Its weight is the node's token count relative to the default, in thousandths. */
 export function newMember(who: Newcomer): RecordMember {
   const { hostId, name, address, dc, rack, features } = who
   const weight = Math.max(1, Math.round((who.tokens * 1000) / DEFAULT_TOKENS))
@@ -193,7 +199,7 @@ export function newMember(who: Newcomer): RecordMember {
 
 function allocated(record: RingRecord, member: RecordMember, count: number, seed: string): Token[] {
   const wanted = { joiner: ringMember(member), count }
-  // Tokens promised to other joiners count as taken: no token has two owners.
+  // Tokens allocated to other joining nodes count as taken, so that no token gets two owners.
   const joins = record.moves.filter(({ kind }) => kind === 'join')
   const taken = ringAfter(
     ringOf(record),
@@ -216,9 +222,9 @@ export function movement(
 }
 
 /**
- * How many members with tokens would be left. In a cluster with locks, leaving members do not count:
- * a leave waits for its locks even without data, so the last two members could otherwise leave
- * together, each counting on the other.
+ * Counts the members with tokens, excluding those in `without`. In a cluster with locks, leaving
+ * members are excluded too. A leave waits for the lock handover even without data, so the last two
+ * members could otherwise leave together, each counting on the other.
  */
 function standing({ members, locks }: RingRecord, without: readonly HostId[]): number {
   const left = members.filter(
@@ -260,7 +266,7 @@ function rejectTooOld(node: string, supported: number, record: RingRecord): Requ
   return reject(reason, `Upgrade murmur on ${node}.`)
 }
 
-/** A member reports the feature level of its program, after an upgrade or a downgrade of that. */
+/** Records the feature level that a member supports after its agent was upgraded or downgraded. */
 export function judgeUnderstand(
   record: RingRecord,
   hostId: HostId,
@@ -282,7 +288,8 @@ export function judgeUpgrade(record: RingRecord, features: number): RequestVerdi
   if (features <= record.features)
     return noEffect({ code: 'level.unchanged', level: record.features })
   const old = record.members.find((member) => member.features < features)
-  // The level decides what a change of replication copies: it stays until the movement has ended.
+  // The level determines what a replication change streams, so it must not change during that
+  // movement.
   const altering = record.moves.find(({ alters }) => alters !== null)
   const isRefilled =
     !hasFeature(record.features, 'refillOnStrategyChange') &&

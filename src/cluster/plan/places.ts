@@ -1,7 +1,7 @@
 /**
- * The replicas of a key under a ring record. While its range moves, a key is written to both the
- * old and the new replicas, as with Cassandra's pending ranges, and read from one of the two sets:
- * from the old one until the stage `read-new` of the movement.
+ * Finds the replicas of a key under a ring record. While its range moves, a key is written to both
+ * the old and the new replicas, as with Cassandra's pending ranges. It is read from the old
+ * replicas until the movement reaches the stage `read-new`, and then from the new ones.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
@@ -13,7 +13,7 @@ import { placementsOf, isRecounted } from './footprint.js'
 import { ringOf } from './layout.js'
 import { keyspaceLabelled, type Move, type RingRecord } from '../record/record.js'
 
-/** A set of replicas under the replication that chose them. */
+/** A set of replicas, with the replication that selected them. */
 export interface Copies {
   readonly members: readonly Member[]
   readonly replication: Replication
@@ -21,13 +21,16 @@ export interface Copies {
 
 /** The replicas that a row is written to and read from. */
 export interface Places {
-  /** One set of replicas, or the old and the new one: a write needs its level in each. */
+  /**
+   * One replica set, or the old and the new one during a movement. A write must reach its
+   * consistency level in each.
+   */
   readonly writes: readonly Copies[]
   /** The set among `writes` that is read from. */
   readonly reads: Copies
 }
 
-/** Where on which ring a row lies. */
+/** A row's keyspace and its position on the ring. */
 export interface RowPlace {
   /** The label of the keyspace in the record. */
   readonly keyspace: string
@@ -35,7 +38,7 @@ export interface RowPlace {
 }
 
 // ANCHOR: places
-/** The replicas of a row; undefined where the record has no such keyspace. */
+/** Returns the replicas of a row, or undefined if the record has no such keyspace. */
 export function placesOf(record: RingRecord, { keyspace, token }: RowPlace): Places | undefined {
   const held = placedIn(record, keyspace)
   if (held === undefined) return undefined
@@ -49,13 +52,15 @@ export function placesOf(record: RingRecord, { keyspace, token }: RowPlace): Pla
 }
 // ANCHOR_END: places
 
-/** The present ring of a keyspace, and the ring that each movement under way leads to. */
+/**
+ * Returns a keyspace's current ring, followed by the ring that each movement in progress leads to.
+ */
 export function ringsIn(record: RingRecord, label: string): readonly Ring[] {
   const held = placedIn(record, label)
   return held === undefined ? [] : [held.now.ring, ...held.moving.map(({ after }) => after.ring)]
 }
 
-/** Whether both name the same replicas to write to and to read from, in any order. */
+/** Whether two plans have the same write and read replicas, ignoring their order within a set. */
 export function samePlaces(a: Places | undefined, b: Places | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   return (
@@ -72,13 +77,13 @@ export function keeps({ members }: Copies, hostId: HostId): boolean {
 
 interface Placements {
   readonly now: Placement
-  /** The placement after each movement under way, in the order of the record. */
+  /** The placement after each movement in progress, in record order. */
   readonly moving: readonly { readonly move: Move; readonly after: Placement }[]
 }
 
 /**
- * Placements by record and label, for they are asked for at each request and take long to compute.
- * The record is the weak key, so an entry lives as long as its record.
+ * Keyed by record and keyspace label. Placements are needed for every request and are slow to
+ * compute.
  */
 const placements = new WeakMap<RingRecord, Map<string, Placements>>()
 

@@ -1,4 +1,4 @@
-/** Judges intents to rebalance: one pass of `ring/rebalance.ts` becomes one movement. */
+/** Plans rebalance requests. One pass of `ring/rebalance.ts` becomes one movement. */
 import { isInVain, searchMoves, type Rebalance } from '../../ring/rebalance.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
@@ -11,7 +11,7 @@ import { movement } from './membership.js'
 import { crowdedBy } from './room.js'
 import { noEffect, waits, type RequestVerdict } from './step.js'
 
-/** @param bar the most that a node may hold, in thousandths of the mean of its rack */
+/** @param bar the highest ownership allowed for a node, in thousandths of its rack's mean */
 export function judgeRebalance(record: RingRecord, id: string, bar: number): RequestVerdict {
   const [first] = record.moves
   if (first !== undefined) return waits({ code: 'wait.moves-in-progress' }, first.id)
@@ -37,10 +37,13 @@ function roundRatio(ratio: number): number {
   return Number(ratio.toFixed(3))
 }
 
-/** The last pass over each ring: first the policy weighs it, then the planner makes it a movement. */
+/**
+ * The last pass computed for each ring. The autoRebalance rule evaluates it first, and the planner
+ * then reuses it.
+ */
 const passes = new WeakMap<Ring, { readonly of: string; readonly pass: Rebalance }>()
 
-/** @param bar as for `judgeRebalance` */
+/** @param bar the highest ownership allowed for a node, in thousandths of its rack's mean */
 export function passOver(record: RingRecord, bar: number): Rebalance {
   const ring = ringOf(record)
   const replication = allocationOf(record, [])
@@ -52,12 +55,15 @@ export function passOver(record: RingRecord, bar: number): Rebalance {
   return pass
 }
 
-/** The ring's plan takes no bar below 1.001: the last thousandth would cost the most copies. */
+/**
+ * Converts thousandths to a ratio of at least 1.001, because the last thousandth would cost the
+ * most streaming.
+ */
 function ratioOf(bar: number): number {
   return Math.max(1.001, bar / 1000)
 }
 
-/** The members whose tokens a pass changes, each with all its new tokens. */
+/** Returns the members whose tokens a pass changes, each with its complete new token list. */
 function levelledBy({ ring, moves }: Rebalance): RecordHolding[] {
   const changed = new Set(moves.map(({ id }) => id))
   const holdings = ring.claims().filter(({ id }) => changed.has(id))

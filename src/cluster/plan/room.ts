@@ -1,6 +1,6 @@
 /**
- * Whether a ring fits into its record, which goes from node to node in one frame: some 120 nodes of
- * 1,024 tokens do, and thousands of 16.
+ * Size checks for the ring record, which is sent between nodes in a single frame. It fits about 120
+ * nodes with 1,024 tokens each, or thousands with 16.
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import { DEFAULT_TOKENS } from '../../ring/allocate.js'
@@ -10,16 +10,23 @@ import { excessIn, type RecordHolding, type RingRecord } from '../record/record.
 import { command, reject, type Rejection } from './step.js'
 import { command as commandText, msg, setting, type MessageText } from '../../base/message.js'
 
-/** Bytes kept free for the inputs that a proposal carries beside the record, and for its reasons. */
+/**
+ * Reserved for the inputs that a proposal carries next to the record, and for the record's reasons.
+ */
 const SPARE = 8 * 1024
 
-/** Bytes of an acknowledgement in a proposal: a host id with an epoch, or with the id of a movement. */
+/**
+ * Encoded size of an acknowledgement in a proposal: a host ID with an epoch, or with a movement ID.
+ */
 const APPLIED_BYTES = 20
 const COPIED_BYTES = 33
-/** Bytes of a proposal beside the record and its acknowledgements: a request to cancel, and reasons. */
+/** Allowance in a proposal for a cancellation request and for reasons. */
 const BESIDE_BYTES = 1024
 
-/** How many bytes a proposal takes beside the record, with so many acknowledgements. */
+/**
+ * Returns the bytes that a proposal needs besides the record, given the number of epoch and
+ * streaming acknowledgements.
+ */
 export function acksSize(applied: number, copied: number): number {
   return applied * APPLIED_BYTES + copied * COPIED_BYTES + BESIDE_BYTES
 }
@@ -29,9 +36,8 @@ const FEWER = msg`Start new nodes with a lower ${setting('tokens')}; the default
 export const RESET_SETTINGS = msg`Remove unused settings with ${commandText('config reset NAME')}.`
 
 /**
- * Why a record has no room for more tokens, if so. Asked before tokens are placed, which takes long.
- *
- * @param more how many tokens are to be added
+ * Returns a rejection if the record has no space for more tokens. Called before the slow token
+ * allocation.
  */
 export function crowded(record: RingRecord, more: number): Rejection | undefined {
   if (hasRoom(record, more * TOKEN_BYTES)) return undefined
@@ -41,14 +47,14 @@ export function crowded(record: RingRecord, more: number): Rejection | undefined
 }
 
 /**
- * Why a record has no room for a rebalance, if so. While data moves, the record holds the old and the
- * new tokens of these members.
+ * Returns a rejection if the record has no space for a rebalance. While data moves, the record
+ * holds both the old and the new tokens of the affected members.
  */
 export function crowdedBy(
   record: RingRecord,
   levelled: readonly RecordHolding[],
 ): Rejection | undefined {
-  // No data moves: the new tokens take the place of the old ones at once.
+  // Without keyspaces no data moves, so the new tokens replace the old ones immediately.
   if (record.keyspaces.length === 0) return undefined
   const tokens = levelled.reduce((sum, holding) => sum + holding.tokens.length, 0)
   if (hasRoom(record, tokens * TOKEN_BYTES)) return undefined
@@ -56,10 +62,12 @@ export function crowdedBy(
 }
 
 /**
- * Why a movement could not end, if so: a proposal to end it carries what its nodes have acknowledged.
+ * Returns a rejection if a movement could never complete, because its acknowledgements would not
+ * fit in a proposal.
  *
- * @param record with the movement
- * @param parties how many nodes take part, `targets` how many of them copy
+ * @param record the record including the movement
+ * @param parties how many nodes are involved
+ * @param targets how many of them stream data
  */
 export function crowdedByAcks(
   record: RingRecord,
@@ -74,21 +82,22 @@ export function crowdedByAcks(
   )
 }
 
-/** What to do about a list that is full. */
+/** Advice for each list of the record that can reach its limit. */
 const LESS: Partial<Record<keyof RingRecord, AdvisedStep | MessageText>> = {
   config: RESET_SETTINGS,
   banned: command('to let the ring prune its oldest former members', 'config', 'upgrade'),
   keyspaces: 'Drop unused keyspaces.',
 }
 
-/** Why no node could read a record, if so. */
+/**
+ * Returns a rejection if a list in the record exceeds its limit, so that no node could decode it.
+ */
 export function overfull(record: RingRecord): Rejection | undefined {
   const full = excessIn(record)
   if (full === undefined) return undefined
   return reject({ code: 'record.list-full', list: full }, LESS[full] ?? FEWER)
 }
 
-/** @param more how many bytes are to be added */
 export function hasRoom(record: RingRecord, more: number): boolean {
   return sizeOf(record) + more <= BYTES_MAX - SPARE
 }

@@ -1,13 +1,13 @@
 /**
- * A movement of ranges, from its beginning to its end: done, or undone after a cancel.
+ * The stages of a range movement, from its start to its completion or rollback.
  *
- * A movement that touches no data is done at once. One that needs a range of another movement waits for that
- * one to end.
+ * A movement that affects no data completes immediately. One that shares a range with a running
+ * movement waits for that to end.
  *
- * Nodes in adjacent stages can serve side by side, nodes two stages apart cannot. So each step waits until
- * majorities of the old and of the new replicas act on the present stage: then at most two stages can complete
- * a request at any moment (F1's schema change, VLDB 2013; the model in the test suite shows what breaks without
- * this barrier).
+ * Nodes in adjacent stages can safely serve side by side; nodes two stages apart cannot. Each step
+ * therefore waits at a barrier until majorities of the old and the new replicas have applied the
+ * current stage. At most two stages can then complete a request at any moment (as in F1's schema
+ * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
  */
 import type { Token } from '../../ring/token.js'
 import { hasFeature } from '../record/features.js'
@@ -44,14 +44,16 @@ import type { MoveValues } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
 import type { WaitReason } from './waiting.js'
 
-// ---- The beginning ----
+// ---- Starting a movement ----
 
-/** Most movements at a time: each lists its tokens in the record, which must fit into one frame. */
+/** Limited because each movement lists its tokens in the record, which must fit into one frame. */
 export const MOVES_AT_ONCE = 64
 
 /**
- * @param record with the members of the movement in the states that they have during it
- * @param explain gives the reason for the record, depending on how the movement starts
+ * Starts a movement, or completes it immediately if no data moves. May instead reject it or make it
+ * wait.
+ * @param record the record with the movement's members already in their transitional states
+ * @param explain returns the reason to record, depending on how the movement starts
  */
 export function begin(
   record: RingRecord,
@@ -74,7 +76,7 @@ export function begin(
   const lost = lostBy(record, move)
   if (lost.length > 0) {
     const [first = []] = lost.sort((a, b) => (a.join() < b.join() ? -1 : 1))
-    // Of one or two replicas, the loss of one may take the last copy of a row.
+    // With one or two replicas, the lost node may have held the only replica of a row.
     const isLast = lost.some((group) => group.length <= 2)
     return reject(
       { code: 'move.no-quorum', replicas: listNames(record, first) },
@@ -97,7 +99,10 @@ export function begin(
   return full ?? done(begun, explain('streaming'))
 }
 
-/** Why a leave or a change of replication would lose all rows of a keyspace, if so: they have nowhere to go. */
+/**
+ * Returns a rejection if a leave or a replication change would leave a keyspace without replicas,
+ * losing all its rows.
+ */
 export function emptiedBy(record: RingRecord, move: Move): Rejection | undefined {
   if (move.kind !== 'leave' && move.kind !== 'alter') return undefined
   const emptied = record.keyspaces.find((keyspace) => isEmptied(record, move, keyspace))
@@ -112,7 +117,10 @@ export function emptiedBy(record: RingRecord, move: Move): Rejection | undefined
   )
 }
 
-/** The sets of replicas that have no majority without the nodes that a movement gives up, unless that was accepted. */
+/**
+ * Returns the old replica groups that have no majority without the nodes being removed or replaced.
+ * Empty if the operator has accepted data loss.
+ */
 export function lostBy(record: RingRecord, move: Move): ReplicaGroup[] {
   const olds = move.loseData ? [] : footprintOf(record, move).olds
   return olds.filter((group) => survivors(group, move).length < majority(group.length))
@@ -132,10 +140,13 @@ export function describe(record: RingRecord, move: Move): string {
   return move.by === '' ? `${move.kind} ${names}` : `replace ${names} by ${nameIn(record, move.by)}`
 }
 
-/** The movement under way that a new one has to wait for, since both change one range. */
+/**
+ * Returns the running movement that a new one must wait for, because they share a node or a range.
+ */
 function blockedBy(record: RingRecord, move: Move): Move | undefined {
   if (record.moves.length === 0) return undefined
-  // A change of replication changes every range of its keyspace, whichever tokens move.
+  // A replication change affects every range of its keyspace, so it conflicts with any other
+  // movement.
   const alters = move.alters !== null || record.moves.some((other) => other.alters !== null)
   if (alters) return record.moves[0]
   const nodes = new Set(partiesOf(move))
@@ -150,13 +161,16 @@ function partiesOf(move: Move): string[] {
   return [...move.nodes, ...newcomersOf(move), ...move.tokens.map(({ hostId }) => hostId)]
 }
 
-/** The replicas of a group that still have their data: removed and replaced nodes count as lost. */
+/**
+ * Returns the replicas of a group that still have their data. Removed and replaced nodes count as
+ * lost.
+ */
 export function survivors(group: readonly string[], move: Move): readonly string[] {
   const lost = move.kind === 'remove' || move.kind === 'replace'
   return lost ? group.filter((hostId) => !move.nodes.includes(hostId)) : group
 }
 
-/** The record with one member replaced by another form of it, or added. */
+/** Returns the record with the member added, or updated if its host ID is already there. */
 export function withMember(record: RingRecord, member: RecordMember): RingRecord {
   const others = record.members.filter(({ hostId }) => hostId !== member.hostId)
   const members = [...others, member].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
@@ -172,7 +186,7 @@ export function withState(
   return { ...record, members }
 }
 
-// ---- The next stage ----
+// ---- Advancing a movement ----
 
 /** What a movement waits for. */
 export interface Barrier {
@@ -181,7 +195,9 @@ export interface Barrier {
 }
 
 // ANCHOR: advance
-/** The record with one movement a stage further, or what it waits for. */
+/**
+ * Returns the step that takes a movement to its next stage, or what the movement is waiting for.
+ */
 export function advance(record: RingRecord, move: Move, acks: Acks): PlanStep | Barrier {
   const waiting = barrierOf(record, move, acks)
   if (waiting !== undefined) return waiting
@@ -206,8 +222,9 @@ export function advance(record: RingRecord, move: Move, acks: Acks): PlanStep | 
 // ANCHOR_END: advance
 
 /**
- * Cancels a movement: at once in its first stage, while nobody reads the new copies; from `read-new`
- * by the stage `back` and its barrier. undefined: the movement goes back already.
+ * Cancels a movement. In `prepare` this is immediate, since no reads go to the new replicas yet.
+ * From `read-new` it passes through the stage `back` and its barrier. Returns undefined if the
+ * movement is already rolling back.
  */
 export function turnBack(record: RingRecord, move: Move): PlanStep | undefined {
   const values = moveValues(record, move)
@@ -224,7 +241,10 @@ export function turnBack(record: RingRecord, move: Move): PlanStep | undefined {
   }
 }
 
-/** Whether only the removal of a dead node ends the wait for it: the movement goes back already, or follows a recovery. */
+/**
+ * Whether cancelling cannot unblock the movement, because it is already rolling back or follows a
+ * recovery. Only removing a dead node then ends the wait for that node.
+ */
 export function isIrrevocable(record: RingRecord, { stage, nodes }: Move): boolean {
   const isLost = (hostId: HostId): boolean => memberOf(record, hostId)?.state === 'lost'
   return (
@@ -239,11 +259,12 @@ function atStage(record: RingRecord, move: Move, stage: Move['stage']): RingReco
   return { ...record, moves }
 }
 
-/** What holds the movement in its stage; undefined when nothing does. */
+/** Returns what keeps the movement in its current stage, or undefined if it may advance. */
 export function barrierOf(record: RingRecord, move: Move, acks: Acks): Barrier | undefined {
   const { targets, parties, ...groups } = footprintOf(record, move)
-  // Nodes that are given up count no more among the replicas that lose the range by this stage; nor among those that
-  // keep it, where no cancel can end the wait for them.
+  // Nodes that are being removed no longer count among the replicas that lose the range in this
+  // stage. If the movement cannot be cancelled, nodes removed with data loss do not count among
+  // those that keep it either.
   const isFinal = move.stage !== 'prepare' && isIrrevocable(record, move)
   const keeping = isFinal ? { ...NOBODY, whatever: acks.givenUp.whatever } : NOBODY
   const olds = without(groups.olds, move.stage === 'read-new' ? acks.givenUp : keeping)
@@ -274,7 +295,7 @@ function without(
   })
 }
 
-/** A leaving lock voter stays until a majority of the new voters has copied the registers. */
+/** A leaving lock voter stays until a majority of the new lock voters has copied the registers. */
 function lockBarrier(record: RingRecord, move: Move, acks: Acks): Barrier | undefined {
   if (move.kind !== 'leave') return undefined
   if (!move.nodes.some((hostId) => isNeededForLocks(record, hostId))) return undefined
@@ -284,9 +305,9 @@ function lockBarrier(record: RingRecord, move: Move, acks: Acks): Barrier | unde
 }
 
 /**
- * The stale members of each group in which no majority has applied the stage.
+ * Returns the lagging members of each group in which no majority has applied the stage.
  *
- * @param stale members that act on an earlier epoch
+ * @param stale members that are still at an earlier epoch
  */
 function lacking(groups: readonly ReplicaGroup[], stale: ReadonlySet<HostId>): HostId[] {
   if (stale.size === 0) return []
@@ -307,12 +328,18 @@ export function distinct(hostIds: readonly HostId[]): HostId[] {
   return [...new Set(hostIds)].sort()
 }
 
-// ---- The end ----
+// ---- Completing or reverting a movement ----
 
-/** Nodes that left and that a record names, the latest ones: some 30 bytes each, in every record. */
+/**
+ * How many of the most recent former members a record lists. Each takes about 30 bytes in every
+ * record.
+ */
 export const BANNED_KEPT = 1000
 
-/** The record after a movement: newcomers are members, and nodes that left are banned. */
+/**
+ * Returns the record after a movement has completed: joining nodes become normal members, and
+ * departed nodes are banned.
+ */
 export function finish(record: RingRecord, move: Move): RingRecord {
   const touched = touchedBy(record, move)
   const as = BANNED_AS[move.kind]
@@ -330,14 +357,13 @@ export function finish(record: RingRecord, move: Move): RingRecord {
   return { ...withoutMove(record, move), members, banned, keyspaces }
 }
 
-/** The members whose tokens the movement changes, with their new tokens. */
+/** Returns the new tokens of each member whose tokens the movement changes. */
 function touchedBy(record: RingRecord, move: Move): Map<HostId, readonly Token[]> {
   const touched = new Map(move.tokens.map(({ hostId, tokens }) => [hostId, tokens]))
   if (move.by !== '') touched.set(move.by, ringAfterMove(record, move).tokensOf(move.by))
   return touched
 }
 
-/** How the nodes of a movement are out of the ring afterwards. */
 const BANNED_AS: Partial<Record<Move['kind'], Banned['as']>> = {
   leave: 'left',
   remove: 'removed',
@@ -345,8 +371,8 @@ const BANNED_AS: Partial<Record<Move['kind'], Banned['as']>> = {
 }
 
 /**
- * The record as if the movement had never begun, except that its newcomers are banned: what they
- * copied is no replica, and misses every later write.
+ * Returns the record as if the movement had never started, except that its joining nodes are
+ * banned: the data that they streamed will miss all later writes.
  */
 export function undo(record: RingRecord, move: Move): RingRecord {
   const newcomers = newcomersOf(move)
@@ -355,7 +381,7 @@ export function undo(record: RingRecord, move: Move): RingRecord {
   return { ...withoutMove(record, move), members, banned: banAll(record, newcomers, 'cancelled') }
 }
 
-/** The nodes that a movement brings into the ring: before it they hold no range. */
+/** Returns the nodes that a movement adds to the ring. */
 export function newcomersOf({ kind, nodes, by }: Move): readonly HostId[] {
   if (kind === 'join') return nodes
   return by === '' ? [] : [by]
@@ -374,24 +400,26 @@ function banAll(
   const fresh = hostIds.map((hostId) => ({ hostId, name: nameIn(record, hostId), as, epoch }))
   const kept = record.banned.filter(({ hostId }) => !hostIds.includes(hostId))
   const all = [...kept, ...fresh]
-  // A node that is forgotten knows by its own disk that it may not come back, see `Learner`.
+  // A node pruned from the list still knows from its own disk that it must not rejoin; see
+  // `Learner`.
   if (hasFeature(record.features, 'banPruning') && all.length > BANNED_KEPT)
     all.sort((a, b) => b.epoch - a.epoch || (a.hostId < b.hostId ? -1 : 1)).splice(BANNED_KEPT)
   return all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
 }
 
-// ---- Movements that cannot end ----
+// ---- Movements that cannot complete ----
 
-/** The epoch that a present member counts as acting on: sooner or later it applies any. */
+/** The epoch assumed for a present member, which will eventually apply any epoch. */
 const ANY_EPOCH = Infinity
 
 /**
- * The absent members that a movement needs, in order of host id; empty: the movement can end without
- * them. A movement in its first stage must be able to pass the barrier of the second as well, or it
- * would stop half way.
+ * Returns the absent members without which a movement cannot complete, ordered by host ID. A
+ * movement in its first stage must be able to pass the second barrier too, or it would get stuck
+ * halfway.
  *
- * @param acks what the absent members acknowledged before they went away
- * @param isMute whether a present member has a disk that fails or is an old copy: it acts on records, but copies nothing
+ * @param acks what the absent members acknowledged while they were still up
+ * @param isMute whether a present member has a failing or stale disk, and so applies records but
+ *   cannot stream
  */
 export function missingFor(
   record: RingRecord,
@@ -412,9 +440,9 @@ export function missingFor(
 }
 
 /**
- * Whether a movement can never end without the nodes that are gone: one of them would have to copy,
- * or the new replicas of a range have lost their majority. Such a movement is turned back, since the
- * old replicas still serve.
+ * Whether a movement can never complete without the nodes in `gone`: one of them would have to
+ * stream, or the new replicas of a range have lost their majority. Such a movement is rolled back,
+ * since the old replicas still serve.
  */
 export function cannotEndWithout(
   record: RingRecord,
@@ -430,7 +458,10 @@ export function cannotEndWithout(
   return lacking(news, late).length > 0 || missingKeepers(record, move, isGone, acks).length > 0
 }
 
-/** The absent lock voters that a leave waits for: a majority must copy the registers first. */
+/**
+ * Returns the absent lock voters that a leave waits for, since a majority must copy the registers
+ * first.
+ */
 function missingKeepers(
   record: RingRecord,
   { kind }: Move,

@@ -1,4 +1,7 @@
-/** The vocabulary of the planner: acknowledgements, steps of a movement, verdicts on intents. */
+/**
+ * Types and helpers shared by the planner: acknowledgements, plan steps, and decisions on change
+ * requests.
+ */
 import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RingRecord } from '../record/record.js'
@@ -7,23 +10,26 @@ import { describeReason } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
 import { describeWait, type WaitReason } from './waiting.js'
 
-/** The acknowledgements of members that a plan goes by. */
+/** The members' acknowledgements that a plan is based on. */
 export interface Acks {
-  /** The epoch that a member has stored and acts on. */
+  /** The latest epoch that a member has persisted and applied. */
   applied(hostId: HostId): number
-  /** Whether a member has durable copies of all that it gains by a movement. */
+  /** Whether a member has durably stored all data that it gains from a movement. */
   copied(move: string, hostId: HostId): boolean
   readonly givenUp: GivenUpNodes
 }
 
-/** Nodes that intents give up: they never answer again, and no movement waits for them. */
+/**
+ * Nodes that pending requests remove or replace. They will never respond, so movements stop waiting
+ * for them.
+ */
 export interface GivenUpNodes {
-  /** Given up even if rows are lost with them, by an operator's word. */
+  /** Nodes whose removal the operator has confirmed even if rows are lost. */
   readonly whatever: ReadonlySet<HostId>
   /**
-   * Given up newcomers, which have no row that others lack. If one is the only new replica of a range,
-   * the movement still waits for it: the node may live behind a partition, and would go on serving its
-   * side with old rows.
+   * Joining nodes, which have no row that other nodes lack. If one is the only new replica of a
+   * range, the movement still waits for it, because it may be alive behind a partition and would
+   * keep serving outdated rows there.
    */
   readonly newcomers: ReadonlySet<HostId>
 }
@@ -36,7 +42,7 @@ export interface PlanStep {
   readonly reason: PlanReason
 }
 
-/** A reason together with its text for people. Only the reason goes into a record. */
+/** A reason with its human-readable text. Only the reason is stored in a record. */
 interface Explained<R> {
   readonly reason: R
   readonly why: string
@@ -48,7 +54,7 @@ export interface Refusal extends Advice {
   readonly why: string
 }
 
-/** A refusal by the planner. */
+/** A rejection by the planner, with a structured reason. */
 export type Rejection = Refusal & Explained<PlanReason>
 
 /** The planner's decision on one request under a record. */
@@ -65,7 +71,7 @@ export function done(record: RingRecord, reason: PlanReason): RequestVerdict {
   return { kind: 'done', record, reason, why: describeReason(reason) }
 }
 
-/** A refusal outside the planner, whose text is never stored in a record. */
+/** Creates a rejection outside the planner, whose text is never stored in a record. */
 export function refused(why: string, ...steps: readonly (AdvisedStep | MessageText)[]): Refusal {
   return { kind: 'refused', why, ...advise(...steps) }
 }

@@ -43,7 +43,8 @@ export function findSupersedingEpoch(
   )
   const epoch =
     findNewerKeyspace(intent, record, unseen) ?? findLaterRequest(intent, record, unseen)
-  // A request that only repeats the later one ends as void, which its client treats as success.
+  // A request that only repeats the later one ends as a no-op (`void`), which its client treats as
+  // success.
   return epoch === undefined || isRedundant(intent, record) ? undefined : epoch
 }
 
@@ -104,7 +105,8 @@ function isRedundant({ id, wish }: Intent, record: RingRecord): boolean {
 }
 
 /**
- * What a decided request means for older ones; undefined if it supersedes none.
+ * Returns the data by which a decided request supersedes older ones, or undefined if it supersedes
+ * none.
  *
  * @param record the record under which it was decided
  */
@@ -139,7 +141,7 @@ export function appendDecision(
   return [...earlier, decision]
 }
 
-/** Requests that rules make have no timestamp, and the rules withdraw them when they go stale. */
+/** Automatic requests do not count, because their rules withdraw them when they become stale. */
 function isByOperator({ author, stamp }: Intent): boolean {
   return author !== NOBODY_ASKED && stamp > 0
 }

@@ -1,6 +1,7 @@
 /**
- * A record keeps the names with which its members joined. People know a node by the name that it has now: it may have
- * been started with another `--name` since, or on the host of another one.
+ * A ring record stores the names under which its members joined. A node may since have been
+ * restarted with another `--name` or on another host, so output for operators substitutes the
+ * current names.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { EncodedRecord } from './record-bytes.js'
@@ -11,12 +12,15 @@ export interface PresentNames {
   nameNow(hostId: HostId): string | undefined
 }
 
-/** The last answer for each record: rings, plans and shares are cached by the identity of a record. */
+/**
+ * The last result per record. Reusing it matters, because rings, plans and ownership are cached by
+ * record identity.
+ */
 const named = new WeakMap<RingRecord, EncodedRecord>()
 
 /**
- * The record with the present names of its nodes; the same one where all have kept theirs. For people, never for a vote: the
- * bytes stay those that the ring agreed on.
+ * Returns the record with its nodes' current names, or the same object if no name has changed. For
+ * display only, never for voting: `bytes` and `digest` remain those of the agreed record.
  */
 export function heldNamedNow(held: EncodedRecord, names: PresentNames): EncodedRecord {
   const { record } = held
@@ -32,7 +36,10 @@ export function heldNamedNow(held: EncodedRecord, names: PresentNames): EncodedR
   return renamed
 }
 
-/** The same for a single sentence: always another record, from which no ring is to be made. */
+/**
+ * Uncached variant for formatting a single message. Always returns a new record, so do not derive a
+ * ring from it.
+ */
 export function namedNow(record: RingRecord, names: PresentNames): RingRecord {
   const rename = <T extends Named>(node: T): T => ({ ...node, name: nameOf(node, names) })
   return { ...record, members: record.members.map(rename), banned: record.banned.map(rename) }

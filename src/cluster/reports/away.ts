@@ -1,4 +1,7 @@
-/** Which members of the ring are down, what the ring lacks without them, and what to do about it. */
+/**
+ * Determines which ring members are down, which quorums are lost without them, and what the
+ * operator should do.
+ */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
 import { command, msg } from '../../base/message.js'
@@ -27,18 +30,21 @@ import type { RingView } from './ring-view.js'
 import { asTypedHere } from './start-flags.js'
 
 export interface Away extends Unfit {
-  /** Members that are down. One that this agent has not met since its start counts as down too. */
+  /** Members that are down, including those that this agent has not seen since it started. */
   readonly down: ReadonlySet<HostId>
-  /** The mute ones whose disk works: it is an earlier copy. */
+  /** Members that have stopped voting because their disk is stale, not because it is failing. */
   readonly outdated: ReadonlySet<HostId>
+  /** Number of ring voters that are able to vote. */
   readonly able: number
-  /** What the ring lacks without the members that are down. */
+  /** Which quorum is lost without the members that are down. */
   readonly lacking: Lacking
-  /** What to do about those that are down; none where nobody has to come back. */
+  /** Steps to recover the members that are down. Empty if none has to come back. */
   readonly steps: readonly AdvisedStep[]
 }
 
-/** What to do about members that are down; none where there are none, and without a ring. */
+/**
+ * Returns the recovery steps for members that are down. Empty if none is down or there is no ring.
+ */
 export function stepsFor(view: GossipView, ring: RingView): readonly AdvisedStep[] {
   const record = ring.current?.record
   return record === undefined ? [] : asTypedHere(awayFrom(record, view, ring).steps, view)
@@ -64,13 +70,14 @@ export function awayFrom(record: RingRecord, view: GossipView, ring: RingView): 
       : (lockedOut(record, view.members, down, able) ??
         inOtherRing(record, view.members, ring, down) ??
         backToAll(record, view, ring, { ...unfit, down, lacking }))
-  // What is lacking only for a full disk costs no ring and no rows once there is room.
+  // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
+  // of rows.
   const ailing = [...unfit.refusing].filter((each) => !down.has(each) && !outdated.has(each))
   const first = lacking === 'nothing' || steps.length === 0 ? [] : seeingTo(record, ailing)
   return { ...unfit, down, outdated, able, lacking, steps: [...first, ...steps] }
 }
 
-/** For members that run, and say themselves why they write nothing. */
+/** Returns the step for running members that report that they cannot write. */
 export function seeingTo(record: RingRecord, hostIds: readonly HostId[]): AdvisedStep[] {
   const names = hostIds.flatMap((hostId) => memberOf(record, hostId)?.name ?? [])
   const fix = msg`First fix the disk or the store of ${listed(names)}. ${command('doctor')} shows the error`
@@ -78,8 +85,9 @@ export function seeingTo(record: RingRecord, hostIds: readonly HostId[]): Advise
 }
 
 /**
- * A member whose disk is an earlier copy by its own last word is not started again: it would say the same once more. One that
- * could not write has its disk seen to before.
+ * Returns the steps that bring back all members that are down. A member that last reported a stale
+ * disk is replaced, because a restart would not help. One that could not write has its disk fixed
+ * first.
  */
 function backToAll(
   record: RingRecord,
@@ -116,8 +124,8 @@ function backToAll(
 }
 
 /**
- * The advice for a change that waits. The planner knows no liveness, so its own advice supposes that the ring can still
- * replace and remove who is down.
+ * Returns the advice for a blocked ring change. The planner does not know liveness, so its `steps`
+ * assume that the ring can still replace or remove the members that are down.
  */
 export function stepsOfWaiting(
   steps: readonly AdvisedStep[],
@@ -133,10 +141,11 @@ export function stepsOfWaiting(
 }
 
 /**
- * Members that seem down and encrypt with another key: they run, so nothing is to be started or given up. Where most
- * voters are heard from here, their keyring is the right one.
+ * Advises on members that seem down but use another encryption key. They are running, so they must
+ * not be started or removed. If a majority of the voters is reachable from here, their keyring is
+ * the right one.
  *
- * @returns undefined where there are none
+ * @returns undefined if there are no such members
  */
 function lockedOut(
   record: RingRecord,
@@ -163,7 +172,7 @@ function lockedOut(
     return met !== undefined && encryptionIn(met.facts).keys.length === 0
   })
   const names = to.map(({ name }) => name)
-  // One that lost its data directory may have founded a ring with a key of its own.
+  // A member that lost its data directory may have bootstrapped a ring with its own key.
   const why = `unless the doctor on the host of ${theirs.name} reports that it bootstrapped a ring alone`
   return [
     {
@@ -174,10 +183,10 @@ function lockedOut(
 }
 
 /**
- * Members that run in another ring of this name: it may have gone on without this one, after a recovery. Of each ring
- * only one address is known, so all that are down may be there.
+ * Advises on members that run in another ring of the same name, which may have superseded this one
+ * after a recovery. Only one address per ring is known, so all members that are down may be there.
  *
- * @returns undefined where there are none
+ * @returns undefined if there are no such members
  */
 function inOtherRing(
   record: RingRecord,
@@ -195,7 +204,10 @@ function inOtherRing(
   return found && askingThere(found.name)
 }
 
-/** Members that come back with keys, or without any, with which they would hear none of the others. */
+/**
+ * Advises on members that would restart with a keyring, or lack of one, that cuts them off from all
+ * live members.
+ */
 function keyless(
   members: readonly MemberView[],
   record: RingRecord,
@@ -207,7 +219,8 @@ function keyless(
   if (from === undefined) return []
   const apart = met.filter(({ hostId, facts }) => {
     const own = encryptionIn(facts)
-    // Of one that went down before this agent started no facts are known, which does not say that it has no keys.
+    // No metadata is known of a member that went down before this agent started, which does not
+    // mean that it has no keys.
     const isKnown = down.has(hostId) && facts.length > 0
     return isKnown && here.every((each) => areDeaf(own, encryptionIn(each.facts)))
   })
@@ -219,7 +232,10 @@ function keyless(
   })
 }
 
-/** The other side knows who was given up; nobody is to give up a disk by the word of this one. */
+/**
+ * Refers the operator to a node of the other ring, which knows which members were removed. No disk
+ * should be discarded based on this side's view.
+ */
 export function askingThere(node: string): AdvisedStep[] {
   return [
     { do: 'run', argv: ['murmur', 'doctor'], on: node },
@@ -243,7 +259,8 @@ function backFrom(
   const others = lost.map(({ hostId }) => hostId).filter((hostId) => !anew.has(hostId))
   const ableThen = ableWithout(record, new Set(anew.keys()), { mute: muteIn(ring) })
   if (lacking === 'voters' && anew.size > 0 && ableThen >= majority(votersOf(record).length)) {
-    // The newcomers may be the successors that were asked for: as long as the ring cannot change, nobody knows.
+    // The joining nodes may be the requested replacements. That cannot be known while the ring has
+    // no quorum.
     const names = [...new Set([...anew.values()].map(({ name }) => name))]
     const joining: AdvisedStep = {
       do: 'wait',
@@ -261,7 +278,8 @@ function backFrom(
         )
       })
       const outside = findingsIn(other).find(({ code }) => code === 'node.outside')
-      // The ring asks the operator first, and it has said how.
+      // The replacement needs the operator's confirmation, and the node's own finding has the
+      // command.
       if (outside?.steps.some((step) => isReplacing(step, each)) === true) return outside.steps
       if (isAsked || outside !== undefined) {
         const what = `${calledBeside(other, each)} replaces ${each.name} as soon as it can join`
@@ -274,7 +292,7 @@ function backFrom(
   ]
 }
 
-/** One that lost its disk has the name of the member that it was. */
+/** Names the successor by address if it has the same name as the member, as after a lost disk. */
 function calledBeside({ name, address }: MemberView, former: RecordMember): string {
   return name === former.name ? `the agent at ${address}` : name
 }
@@ -282,9 +300,10 @@ function calledBeside({ name, address }: MemberView, former: RecordMember): stri
 const FROZEN: AdvisedStep = { do: 'read', section: 'ring.frozen', when: 'disk gone' }
 
 /**
- * A living agent at the address of a member that is down, or a newcomer with its name, or one that asks for its place.
- * A member of another name is none, since addresses are handed out again; nor is a member at another address, since agents on
- * one host have the same name by default; nor is a newcomer there which says that it does not join.
+ * Finds a live agent that succeeds a member that is down: one at its address, a joining node with
+ * its name, or one that requests its place. These do not count: a member with another name
+ * (addresses are reused), a member at another address (agents on one host share a default name),
+ * and a non-member at another address that reports that it is not joining.
  */
 function successorOf(
   record: RingRecord,
@@ -307,13 +326,16 @@ function successorOf(
   })
 }
 
-/** Whether a step lets a newcomer take the place of a member. */
+/** Whether a step replaces the given member with a joining node. */
 function isReplacing(step: AdvisedStep, { name, hostId }: RecordMember): boolean {
   const [, command = '', node = ''] = step.do === 'run' ? step.argv : []
   return command === 'replace' && [name, hostId].includes(node)
 }
 
-/** A member whose agent runs again as another node: to start it is would only add one more. */
+/**
+ * Advises on a member whose agent now runs as a different node. Simply starting it would only add
+ * another node.
+ */
 function withoutDisk(
   record: RingRecord,
   old: RecordMember,

@@ -1,7 +1,7 @@
 /**
- * The gossip fact by which a node says that its copies of rows are up to date. The fact names the
- * generation of the node: after a restart the old fact no longer counts, and reads ask the node
- * last until it has caught up and publishes another.
+ * The metadata entry with which a node announces that its replicas are up to date. The value is the
+ * node's generation, so a restart invalidates it. Reads then try the node last, until it has caught
+ * up and published the new generation.
  */
 import { beginning, encoded, varint } from '../../base/codec.js'
 
@@ -11,7 +11,9 @@ export function currentFactBytes(generation: number): Uint8Array {
   return encoded(varint, generation, 8)
 }
 
-/** The generation for which the copies are up to date; 0 without a readable fact. */
+/**
+ * Returns the generation in which the node caught up, or 0 if the entry is missing or malformed.
+ */
 export function readCurrentFact(bytes: Uint8Array | null): number {
   return (bytes && beginning(varint, bytes)) ?? 0
 }

@@ -1,4 +1,7 @@
-/** Findings that endanger copies of data: nodes that are down, too few nodes, an uneven ring. */
+/**
+ * Findings about risks to data: replicas that are down or behind, too few nodes, and an unbalanced
+ * ring.
+ */
 import { waitStep, type AdvisedStep } from '../../base/advice.js'
 import { command, msg } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -35,12 +38,12 @@ export function dataDangers(
   ]
 }
 
-/** The step where ranges only lack members that a recovery gave up: these do not come back. */
+/** The advice if ranges lack only members that a recovery removed, which do not come back. */
 const COPIED = waitStep(
   msg`their ranges are being streamed to other nodes. ${command('moves')} shows the progress`,
 )
 
-/** Ranges that lack copies for as long as nodes are down or refuse rows. */
+/** Reports ranges that are under-replicated because nodes are down or reject writes. */
 function copies(record: RingRecord, away: Away): Finding[] {
   const { down, refusing } = away
   const refuse = new Set([...refusing].filter((hostId) => !down.has(hostId)))
@@ -63,14 +66,14 @@ function copies(record: RingRecord, away: Away): Finding[] {
   })
 }
 
-/** What a full disk has refused without a hint is found only by a comparison. */
+/** Only repair finds the writes that a full disk rejected and for which no hint was stored. */
 const COMPARED: AdvisedStep = {
   do: 'run',
   argv: ['murmur', 'repair', 'now'],
   when: 'late',
 }
 
-/** Replicas that missed writes, by the word of the nodes that coordinated these. */
+/** Reports replicas that missed writes, according to the coordinators of those writes. */
 function incomplete(
   record: RingRecord,
   { down, steps }: Away,
@@ -91,7 +94,7 @@ const CATCH_UP = waitStep(
   msg`the node catches up automatically. ${command('repair status')} shows what is left`,
 )
 
-/** Keyspaces that keep fewer copies than they were created with, for want of nodes. */
+/** Reports keyspaces whose replication factor exceeds the number of nodes. */
 function thin(record: RingRecord): Finding[] {
   const count = (dc: string): number =>
     record.members.filter((member) => member.tokens.length > 0 && (dc === '' || member.dc === dc))
@@ -110,7 +113,10 @@ function thin(record: RingRecord): Finding[] {
   })
 }
 
-/** Nodes that the cluster gives up by itself before long: none that was stopped in order, or whose rows the others need. */
+/**
+ * Reports down nodes that the cluster will soon replace automatically. Nodes that were stopped
+ * gracefully, or whose rows are still needed, are exempt.
+ */
 function fading(
   record: RingRecord,
   away: Away,
@@ -120,11 +126,11 @@ function fading(
 ): Finding[] {
   const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
   if (!autoReplace || away.lacking === 'voters') return []
-  // A movement that is about a node brings it in, or has given it up already.
+  // A node named by a range movement is either joining or already being removed.
   const moved = record.moves.flatMap(({ nodes, by }) => [...nodes, by])
   const spare = expendable(record, [...away.down], away.down).filter((id) => !moved.includes(id))
   return spare.flatMap((hostId) => {
-    // A member that has not been met since this agent started is missing from the view.
+    // A member that has not been seen since this agent started is missing from the view.
     const member = view.members.find((each) => each.hostId === hostId)
     const since = downSince?.get(hostId) ?? (member?.gone === null ? member.since : undefined)
     if (since === undefined || isKept(record, hostId, member?.generation ?? 0)) return []
@@ -140,7 +146,8 @@ function uneven(record: RingRecord): Finding[] {
   if (record.moves.length > 0 || record.members.length < 2) return []
   const bar = Math.max(rebalanceAbove, DEFAULT_BAR)
   if (imbalanceOf(placed(ringOf(record), allocationOf(record, []))) <= bar) return []
-  // A node holds no more than everything, however many tokens it has: then nothing helps.
+  // Check what rebalancing could improve: a node cannot own more than the whole ring, however many
+  // tokens it has.
   const ratio = Math.max(...passOver(record, POLICY_BAR).evened.map(({ before }) => before))
   if (ratio <= bar) return []
   const autoRebalanceAfterSeconds =

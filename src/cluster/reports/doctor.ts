@@ -35,7 +35,8 @@ const DAY = 86_400_000
 const HOUR = 3_600_000
 
 /**
- * All findings: what this node sees of the cluster, and what each node publishes of itself.
+ * Returns all findings: those derived from this node's view of the cluster, and those that each
+ * node reports about itself.
  *
  * @param now epoch milliseconds
  */
@@ -48,7 +49,8 @@ export function diagnose(view: GossipView, ring: RingView, now: number): Finding
       if (record === undefined || away === undefined) return each
       if (OLD_DISKS.includes(each.code))
         return { ...each, ...advise(...renewing(record, away, member.hostId)) }
-      // A node that hears another key does not know whose is the right one.
+      // A node that receives an unknown key cannot tell which keyring is right, so use the
+      // cluster-wide advice.
       const copy = away.steps.find((step) => step.do === 'copy keyring')
       const isKnown = each.code === 'key.unknown' && copy !== undefined
       return isKnown ? { ...each, ...advise(copy) } : keyedApart(record, each)
@@ -65,7 +67,7 @@ export function diagnose(view: GossipView, ring: RingView, now: number): Finding
   return found.map(({ hostId: _, ...each }) => ({ ...each, ...typedHere(each, view) }))
 }
 
-/** What a node tells of itself stays in its own words. */
+/** Adapts the commands of a finding to this agent. The original text is kept if no step changes. */
 function typedHere({ next, steps }: Finding<string>, view: GossipView): Advice {
   const typed = asTypedHere(steps, view)
   return typed === steps ? { next, steps } : advise(...typed)
@@ -84,7 +86,7 @@ interface Seen {
 function keysFrom(view: GossipView, seen: Seen | undefined): Finding[] {
   if (seen === undefined) return encryptionFindings(view)
   const { record, away } = seen
-  // Those that a recovery gave up do not come back.
+  // Members that a recovery removed do not come back.
   const members = record.members.filter(({ state }) => state !== 'lost')
   return encryptionFindings(view, members, ({ hostId }, flags) =>
     restarting(record, away, hostId, flags),
@@ -98,7 +100,7 @@ function seenFrom(
   now: number,
 ): Symptom[] {
   const { current } = ring
-  // All else would be judged by a record that the ring has left behind.
+  // Every other check would be based on an outdated ring record.
   if (current === null || ring.outgrown !== null) return programTooOld(ring)
   return [
     ...seedForeign(view, ring),
@@ -122,7 +124,10 @@ function seenFrom(
   ]
 }
 
-/** The ring uses features that this program does not know, and goes on without this node. */
+/**
+ * Reports that the ring uses features that this version does not support, and has moved on without
+ * this node.
+ */
 function programTooOld({ current, outgrown }: RingView): Finding[] {
   if (outgrown === null) return []
   const { epoch, features, understood } = outgrown
@@ -136,14 +141,14 @@ function programTooOld({ current, outgrown }: RingView): Finding[] {
   ]
 }
 
-/** All members run newer programs than the feature level says: an operator may raise it. */
+/** Reports that all members support a higher feature level, so an operator may raise it. */
 function featuresUnused({ features, members }: RingRecord): Finding[] {
   const understood = Math.min(...members.map((member) => member.features))
   if (understood <= features) return []
   return [createFinding('features.unused', { level: features, supportedLevel: understood })]
 }
 
-/** Keyspaces whose replicas have not been proved equal for a day. */
+/** Reports keyspaces for which no full repair has completed for a day. */
 export function copiesUnproved(
   view: GossipView,
   record: RingRecord,
@@ -170,7 +175,7 @@ function nodeDown(record: RingRecord, { down, steps }: Away): Finding[] {
     })
 }
 
-/** Present nodes that hold an earlier record than this one. */
+/** Reports present nodes whose ring record is older than this node's. */
 function nodeBehind({ record, digest }: EncodedRecord, ring: RingView): Symptom[] {
   return ring.peers
     .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
@@ -181,7 +186,7 @@ function nodeBehind({ record, digest }: EncodedRecord, ring: RingView): Symptom[
     })
 }
 
-/** Stores beside a node that serve by an earlier record than the node holds. */
+/** Reports external stores that serve by an older ring record than their node has. */
 function storeBehind(record: RingRecord, { clusterId, peers }: RingView): Finding[] {
   return peers.flatMap((peer): Finding[] => {
     const { hostId, served, epoch } = peer
@@ -192,7 +197,7 @@ function storeBehind(record: RingRecord, { clusterId, peers }: RingView): Findin
   })
 }
 
-/** Records that a node sent and that too few of their voters confirm. */
+/** Reports ring records that a node has sent but that too few of their voters confirm. */
 function recordDoubted(
   view: GossipView,
   record: RingRecord,
@@ -204,14 +209,14 @@ function recordDoubted(
     const start = manualStep(
       `Start the other voters of epoch ${epoch}: they decide which record is valid`,
     )
-    // Without a majority this node cannot know whether it is itself the one with the old disk.
+    // Without a majority, this node cannot know whether its own disk is the stale one.
     const isSure = away.lacking !== 'voters'
     const renewed = isSure ? renewing(record, away, by) : []
-    // The last word of a node that left is remembered for days.
+    // Ignore non-members: the last state of a node that left is remembered for days.
     const others = peers.filter(({ hostId }) => hostId !== by && memberOf(record, hostId))
     const isAgreed = others.every((each) => each.digest === current?.digest)
     const isRefuted = renewed.length > 0 && away.down.size === 0 && isAgreed
-    // All voters run, and too few of them vote: there is nobody to start.
+    // If all voters are running but too few are voting, advising a start would not help.
     const certain = isRefuted ? renewed : isSure || away.down.size > 0 ? [] : mending(record, away)
     const ifRefuted = renewed.map((step, i): AdvisedStep =>
       i === 0 ? { ...step, when: 'refuted' } : step,
@@ -221,7 +226,10 @@ function recordDoubted(
   })
 }
 
-/** Two members of one name: commands by that name ask for the host id. The record has the names with which they joined. */
+/**
+ * Reports members with the same name, which commands must then address by host ID. Gossiped names
+ * take precedence, because the ring record has the names from the time of joining.
+ */
 function nameShared(view: GossipView, { members }: RingRecord, { down }: Away): Finding[] {
   const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
   return [...grouped(members, ({ hostId, name }) => names.get(hostId) ?? name)]
@@ -232,7 +240,8 @@ function nameShared(view: GossipView, { members }: RingRecord, { down }: Away): 
 }
 
 /**
- * Members whose settings name another datacenter or rack than the ring's record. The record counts.
+ * Reports members whose configured datacenter, rack or token count differs from the ring record,
+ * which is authoritative.
  */
 function settingsDiffer({ members }: GossipView, record: RingRecord, away: Away): Finding[] {
   return members.flatMap((member) => {
@@ -257,7 +266,9 @@ function settingsDiffer({ members }: GossipView, record: RingRecord, away: Away)
   })
 }
 
-/** Whether each of two agents runs at the address and the place at which the other one joined. */
+/**
+ * Whether each of two agents runs at the address, datacenter and rack with which the other joined.
+ */
 function isSwapped(record: RingRecord, one: MemberView, other: MemberView): boolean {
   const isIn = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
     const held = memberOf(record, hostId)
@@ -266,7 +277,10 @@ function isSwapped(record: RingRecord, one: MemberView, other: MemberView): bool
   return one !== other && other.liveness !== 'down' && isIn(one, other) && isIn(other, one)
 }
 
-/** With the settings of the other one, copies that belong into two racks would be in one. */
+/**
+ * Advises swapping the data directories back. Changing the settings instead would put replicas
+ * meant for two racks in one.
+ */
 function swappingBack([one = '', other = '']: readonly string[]): AdvisedStep {
   return manualStep(
     `Stop ${one} and ${other}, swap their data directories and start both again. Some requests may fail meanwhile`,
@@ -280,7 +294,7 @@ function movementWaits(
   { down, steps, lacking }: Away,
 ): Finding[] {
   const { record } = current
-  // Some run again without their disks: who waits for them is not helped by a start.
+  // Members that are running again without their disks cannot be brought back by a start.
   const startable = steps.flatMap((step) =>
     step.do === 'start' && step.at === undefined ? step.nodes : [],
   )
@@ -296,8 +310,8 @@ function movementWaits(
         ? { do: 'start', nodes: names }
         : { do: 'wait', for: 'the change continues automatically' }
     const wish = { kind: 'cancel', move: id } as const
-    // One that goes back already, or that a recovery began, is not cancelled: nobody is to try it. And whoever only waits for
-    // another one is not what is in the way.
+    // Do not suggest cancelling a movement that is already rolling back or that a recovery started,
+    // nor a request that is merely queued behind another.
     const mayCancel =
       move === undefined
         ? behind === undefined && intent?.wish.kind !== 'cancel'
@@ -306,7 +320,8 @@ function movementWaits(
     const code = move ? 'movement.waits' : 'intent.waits'
     const report = (advice: readonly (AdvisedStep | string)[]): Finding =>
       createFinding(code, { id, change, reason: why, waitingFor: missing }, advice)
-    // It waits for no node, but for space in the record, which only an operator can free.
+    // The change waits not for a node but for space in the ring record, which only an operator can
+    // free.
     if (missing.length === 0 && own.length > 0) return report(own)
     if (isBack) return report([next])
     // Without a quorum, a cancel would wait too.
@@ -320,7 +335,7 @@ function cancelling(id: string): AdvisedStep {
   return { do: 'run', argv: ['murmur', 'cancel', id], when: 'unwanted' }
 }
 
-/** Copies that do not go on, in the words of the node that waits. */
+/** Reports streaming that is blocked, with the reason given by the waiting node. */
 function copyWaits(view: GossipView, { holds }: RingView): Finding[] {
   return copiesIn(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
     const offersCancel = holds.every(({ id }) => id !== move)
@@ -336,16 +351,20 @@ function copyWaits(view: GossipView, { holds }: RingView): Finding[] {
   })
 }
 
-/** Members that keep different kinds of data: one without rows answers no request, and blocks movements. */
+/**
+ * Reports members that use different kinds of store. A member without a store serves no requests
+ * and blocks range movements.
+ */
 function dataMixed(view: GossipView, record: RingRecord, away: Away): Finding[] {
   const kept = keptIn(view)
   const members = record.members.filter(({ hostId }) => kept.has(hostId) && !away.down.has(hostId))
   const kinds = grouped(members, ({ hostId }) => kept.get(hostId) ?? '')
   if (kinds.size < 2) return []
   const stores = members.map(({ name, hostId }) => ({ name, store: kept.get(hostId) ?? '' }))
-  // The others change, however many they are: an agent with rows does not start without --kv.
+  // The built-in store wins regardless of numbers, because an agent with rows does not start
+  // without --kv.
   const usual = kinds.has('kv') ? 'kv' : 'own'
-  // One at a time: the finding then names the next one.
+  // Advise on one member at a time. The finding then names the next.
   const [odd] = kinds.get('') ?? kinds.get('own') ?? []
   const off = kinds.has('') ? [] : ['--own-data', 'false']
   const flags = [...off, DATA_FLAGS[usual] ?? '']
@@ -353,7 +372,7 @@ function dataMixed(view: GossipView, record: RingRecord, away: Away): Finding[] 
   return [createFinding('data.mixed', { members: stores }, steps)]
 }
 
-// ---- Enough voters on the ring and on the locks ----
+// ---- Quorums of ring voters and lock voters ----
 
 function voterMute(record: RingRecord, away: Away): Symptom[] {
   return votersOf(record)
@@ -364,7 +383,7 @@ function voterMute(record: RingRecord, away: Away): Symptom[] {
     }))
 }
 
-/** The ring cannot change, or could not if one more voter failed. */
+/** Reports that the ring has no quorum of voters, or would lose it with one more failure. */
 function votersFew(record: RingRecord, away: Away, { members }: GossipView): Finding[] {
   const { able } = away
   const voters = votersOf(record)
@@ -373,7 +392,8 @@ function votersFew(record: RingRecord, away: Away, { members }: GossipView): Fin
   if (able > needed || (!frozen && voters.length < 3)) return []
   const count = { voters: voters.length, available: able, needed }
   if (!frozen) return [createFinding('voters.few', count, mending(record, away))]
-  // All may run, and have come back at other addresses at once.
+  // Include the addresses: the voters may all be running, but have restarted at new addresses at
+  // the same time.
   const down = voters
     .filter(({ hostId }) => away.down.has(hostId))
     .map((voter) => {
@@ -384,12 +404,15 @@ function votersFew(record: RingRecord, away: Away, { members }: GossipView): Fin
   return [createFinding('ring.frozen', evidence, mending(record, away))]
 }
 
-/** Too few lock voters are up, or too few of those from whom new ones have to copy, so that no lock can be granted. */
+/**
+ * Reports that no lock can be granted, because the lock voters, or the previous ones from which
+ * they need the state, have no quorum.
+ */
 function locksFrozen(record: RingRecord, away: Away, view: GossipView): Finding[] {
   const { locks } = record
   if (locks === null) return []
   const old = muteOnLocks(view)
-  // One that was removed keeps its seat until the locks have been copied.
+  // A removed member remains a lock voter until the state transfer is complete.
   const isLost = (id: string): boolean =>
     memberOf(record, id) === undefined || away.down.has(id) || away.mute.has(id) || old.has(id)
   const voters = findLostLockQuorum(locks, isLost)
@@ -418,11 +441,12 @@ function clockWrong({ clocks, members, self }: GossipView): Finding[] {
   )
 }
 
-// ---- One finding for one cause ----
+// ---- One finding per root cause ----
 
 /**
- * What follows from a finding about the same node. A failing disk, say, keeps its node from voting and from getting records
- * and rows: four findings would ask for four things, of which only one helps.
+ * For each finding, the findings about the same node that follow from it. For example, a failing
+ * disk keeps a node from voting and from receiving records and rows. Reporting all four would
+ * suggest four fixes, of which only one helps.
  */
 const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   'disk.failing': [
@@ -436,10 +460,16 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   'rows.old-disk': ['locks.old-disk', 'replica.behind'],
   'locks.old-disk': ['replica.behind'],
 }
-/** While nodes do not hear each other for their keys, no port is closed, and no step of an exchange may be taken. */
+/**
+ * Suppressed while nodes have mismatched keys: no port is actually blocked, and a key rotation must
+ * not proceed.
+ */
 const KEYS: readonly string[] = ['encryption.partial', 'key.rotation', 'udp.blocked']
 
-/** The findings that no other one explains, those about different keys first: such nodes seem down to each other. */
+/**
+ * Drops findings that another finding explains. Key mismatches come first, because they make nodes
+ * appear down to each other.
+ */
 function withoutEffects(found: readonly Symptom<string>[]): Symptom<string>[] {
   const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
   const isApart = found.some(isCause)

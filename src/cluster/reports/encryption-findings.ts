@@ -1,6 +1,6 @@
 /**
- * How far a cluster has come from plain traffic to sealed, or from one key to the next: the next step, and
- * the nodes that are not ready for it. A cluster without any keyring has no findings.
+ * Findings about the progress of enabling encryption or rotating a key: the next step, and the
+ * nodes that are not ready for it. A cluster without any keyring has no findings.
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
@@ -17,14 +17,17 @@ interface Node extends EncryptionSaid {
   readonly hostId: HostId
   readonly name: string
   readonly isDown: boolean
-  /** It has said nothing since the asked agent started: it may have any keys, and counts as one without. */
+  /**
+   * No metadata has been received from the node since this agent started. It may have any keys, and
+   * is treated as having none.
+   */
   readonly isUnheard: boolean
 }
 
-/** The steps by which a member that runs gets other flags. */
+/** Returns the steps to restart a running member with different flags. */
 type Restarting = (node: Pick<Node, 'hostId' | 'name'>, flags: string[]) => readonly AdvisedStep[]
 
-/** In the order in which a cluster takes them. Nodes that are two steps apart do not hear each other. */
+/** The modes in rollout order. Nodes that are two steps apart cannot communicate. */
 const MODES = ['off', 'accept', 'prefer', 'require']
 
 /** The steps to the next mode, once all nodes have a keyring. A flag overrides the keyring file. */
@@ -37,7 +40,10 @@ function switchMode(mode: string): MessageText[] {
   ]
 }
 
-/** @param ring its members: one that has left gossip, or was not met since the start, comes back with the keys that it had */
+/**
+ * @param ring the ring members. One that has left gossip, or has not been seen since startup, will
+ *   come back with its old keys.
+ */
 export function encryptionFindings(
   { members }: Pick<GossipView, 'members'>,
   ring: readonly Pick<RecordMember, 'hostId' | 'name'>[] = [],
@@ -89,14 +95,17 @@ function partly(here: readonly Node[], all: readonly Node[], restarting: Restart
   return [createFinding('encryption.partial', evidence, steps)]
 }
 
-/** One node at a time gets its first keyring: the finding then names the next one. */
+/** Advises on one node at a time. The finding then names the next. */
 function keying(node: Node, here: readonly Node[], restarting: Restarting): AdvisedStep[] {
   const from = here.find(({ mode }) => mode !== 'off')?.name ?? ''
   const flags = ['--keyring', 'FILE', '--encryption', 'accept']
   return [{ do: 'copy keyring', from, to: [node.name] }, ...restarting(node, flags)]
 }
 
-/** Members that are away come back with the keyring that they had: the others take no step that would shut them out. */
+/**
+ * Members that are down will come back with their old keyring, so the others must not take a step
+ * that would lock them out.
+ */
 function startFirst(away: readonly Node[]): AdvisedStep[] {
   const nodes = namesOf(away)
   return [
@@ -119,14 +128,17 @@ function rotation(here: readonly Node[], all: readonly Node[]): Finding[] {
   return apartIn(keyed) ?? [nextOf(newest, older, keyed, all)]
 }
 
-/** Each key has a higher id than the one before, and after the last id they begin again. */
+/** Key IDs increase with each key, and wrap around after the maximum. */
 function newestFirst(keys: readonly string[]): string[] {
   const isRound = keys.some((key) => idOf(key) === LAST_KEY_ID)
   const rankOf = (id: number): number => (isRound && id < LAST_KEY_ID / 2 ? id + LAST_KEY_ID : id)
   return keys.toSorted((a, b) => rankOf(idOf(b)) - rankOf(idOf(a)))
 }
 
-/** Nodes that do not hear each other. The keyring that suits most is the one to copy; of equals the one with more keys. */
+/**
+ * Reports nodes whose keys do not match. Advises copying the keyring that conflicts with the fewest
+ * nodes, or on a tie the one with more keys.
+ */
 function apartIn(keyed: readonly Node[]): Finding[] | undefined {
   const deafTo = ({ keys: [seals = ''] }: Node): Node[] =>
     keyed.filter(({ keys }) => !keys.includes(seals))
@@ -150,7 +162,10 @@ function apartIn(keyed: readonly Node[]): Finding[] | undefined {
   return [createFinding('key.unknown', evidence, [copy])]
 }
 
-/** Add the new key everywhere, seal with it everywhere, remove the old one everywhere. */
+/**
+ * Reports the next stage of a rotation: add the new key everywhere, encrypt with it everywhere,
+ * then remove the old key everywhere.
+ */
 function nextOf(
   newest: string,
   older: readonly string[],

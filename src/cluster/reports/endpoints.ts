@@ -1,4 +1,4 @@
-/** The answer to `GET /v1/endpoints`: the replicas of one key, with the state of each. */
+/** The response to `GET /v1/endpoints`: the replicas of one key, with the state of each. */
 import type { GossipView } from '../../gossip/view.js'
 import { describeReplication } from '../../ring/replication.js'
 import { formatToken, tokenOf } from '../../ring/token.js'
@@ -11,28 +11,34 @@ import type { Waiting } from './waiting.js'
 import { knownRing } from './known-ring.js'
 import type { EncodedRecord } from '../record/record-bytes.js'
 
-/** Who keeps a key of a keyspace, the primary first. */
+/** The replicas of a key in a keyspace, primary first. */
 export interface Endpoints {
   readonly keyspace: string
   readonly replication: string
-  /** Who named the replication: the ring's record, the caller, or nobody. */
+  /** Where the replication setting comes from: the ring record, the caller, or the default. */
   readonly replicationFrom: Keyspace['from']
   readonly token: string
   readonly epoch: number | null
   readonly digest: string | null
   readonly waitingFor: readonly Waiting[]
   readonly endpoints: readonly Endpoint[]
-  /** `NAME@EPOCH` tells the keyspace from a dropped one of the same name; null: no record has it. */
+  /**
+   * `NAME@EPOCH`, which distinguishes the keyspace from a dropped one of the same name. Null if the
+   * ring record has no such keyspace.
+   */
   readonly label: string | null
-  /** As in `Served`; empty, and null, where no record has the keyspace. */
+  /**
+   * `writes`, `reads` and `since` are as in `Served`. They are empty or null if the ring record has
+   * no such keyspace.
+   */
   readonly writes: Served['writes']
   readonly reads: Served['reads']
   readonly since: number | null
-  /** All nodes in `writes`, in order of host id. */
+  /** All nodes in `writes`, sorted by host ID. */
   readonly writers: readonly Endpoint[]
 }
 
-/** A node that keeps a key, and how it is. */
+/** A replica of a key, and its state. */
 export type Endpoint = Pick<
   NodeStatus,
   'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services'
@@ -71,7 +77,10 @@ export function endpointsOf(
   }
 }
 
-/** The records up to the current one: the earlier ones show since when its replicas have been the same. */
+/**
+ * Returns the ring records up to the current one. The earlier ones show how long a replica set has
+ * been unchanged.
+ */
 export function recordsOf(
   history: readonly EncodedRecord[],
   held: EncodedRecord | undefined,
@@ -82,7 +91,7 @@ export function recordsOf(
   return [...before, held.record]
 }
 
-/** The nodes that take writes of these ranges, in the order of `nodes`. */
+/** Returns the nodes that receive writes for these ranges, in the order of `nodes`. */
 export function writersIn(
   served: readonly Served[],
   nodes: readonly NodeStatus[],
@@ -91,7 +100,7 @@ export function writersIn(
   return nodes.filter(({ hostId }) => writing.has(hostId)).map(endpointOf)
 }
 
-/** The part of a node's status that these answers show. */
+/** Picks the fields of a node's status that an endpoint shows. */
 export function endpointOf(node: NodeStatus): Endpoint {
   const { hostId, name, address, dc, rack, liveness, state, services } = node
   return { hostId, name, address, dc, rack, liveness, state, ...(services && { services }) }

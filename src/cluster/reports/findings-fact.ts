@@ -25,7 +25,7 @@ const MAX_DETAILS_BYTES = 2000
 /** Longer text is truncated. No command is that long. */
 const sentence = cut(900)
 
-// Each format appends a list to the one before, with one entry for each finding. An entry is '' if
+// Each format appends a list to the previous format, with one entry per finding. An entry is '' if
 // it would be too long.
 const TextOnly = first(
   struct({ code: text(64), grave: flag, what: sentence, next: sentence }),

@@ -6,10 +6,10 @@ interface WithImpact {
   readonly impact?: string | undefined
 }
 
-/** Most findings whose impact is spelled out. */
+/** Maximum number of findings whose impact is included in the summary. */
 const MAX_IMPACTS = 3
 
-/** What users notice first comes first: critical before other findings, and data before the rest. */
+/** Lower sorts first: critical findings before others, and findings about data before the rest. */
 function rank({ code = '', grave }: WithImpact): number {
   return (grave ? 0 : 2) + (code.startsWith('ranges.') ? 0 : 1)
 }
@@ -19,7 +19,7 @@ export function summarizeImpact(findings: readonly WithImpact[]): string {
   const isCritical = findings.some(({ grave }) => grave)
   // "Reads and writes still work" would mislead next to a critical finding.
   const relevant = findings.filter(({ grave, impact }) => impact && grave === isCritical)
-  // Every other finding says more about a node that is down than `node.down` itself.
+  // Any other finding describes the impact of a down node better than `node.down` does.
   const specific = relevant.filter(({ code }) => code !== 'node.down')
   const ranked = [...(specific.length > 0 ? specific : relevant)].sort((a, b) => rank(a) - rank(b))
   return ranked

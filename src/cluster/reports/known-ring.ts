@@ -1,7 +1,8 @@
 /**
- * The ring as a node knows it: that of the record, once there is one. Before that, every node publishes
- * random tokens of its own, and these make up the ring. Nodes that have heard the same facts then see the
- * same ring. A node that is down keeps its tokens there; one that left or was removed has none.
+ * The ring as one node knows it. Once a ring record exists, it defines the ring. Before that, every
+ * node publishes its own random tokens, and these form a provisional ring, so nodes with the same
+ * metadata see the same ring. A node that is down keeps its tokens in it; a node that left or was
+ * removed has none.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -13,11 +14,11 @@ import type { EncodedRecord } from '../record/record-bytes.js'
 import { readTokens, TOKENS_FACT } from '../initial-tokens.js'
 
 export interface KnownRing {
-  /** The record that the ring is from; undefined while it is made of published tokens. */
+  /** The record that defines the ring, or undefined while the ring is provisional. */
   readonly held: EncodedRecord | undefined
-  /** The ids of its members are host ids. */
+  /** The member IDs of this ring are host IDs. */
   readonly ring: Ring
-  /** Present members whose tokens are not known here; at most all. */
+  /** Present members whose tokens are not known here; bounded by the members. */
   readonly unheard: readonly HostId[]
 }
 
@@ -43,8 +44,9 @@ function wishedRing(view: GossipView): KnownRing {
 }
 
 /**
- * The tokens that a member published; undefined before they were heard. Their number must be that of its
- * identity: other facts are of an earlier life, or junk.
+ * Returns the tokens that a member has published, or undefined if they have not arrived. Their
+ * number must match the member's identity; otherwise the entry is from an earlier generation, or
+ * malformed.
  */
 function claimOf({ hostId, dc, rack, tokenCount, facts }: MemberView): TokenClaim | undefined {
   const fact = facts.find(({ key }) => key === TOKENS_FACT)

@@ -1,4 +1,7 @@
-/** What a ring lacks without some of its members: the one measure by which a disk or a vote may be given up. */
+/**
+ * Computes which quorum a ring loses without some of its members. This is the single criterion for
+ * whether a member's disk or vote may be discarded.
+ */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import { eachLacking, placed } from '../../ring/placement.js'
@@ -13,21 +16,24 @@ import {
 import { replacing, replacingLast, type Lacking } from '../recovery-advice.js'
 import type { RingView } from './ring-view.js'
 
-/** Who counts for nothing, besides those that are lost. */
+/** Members that are running but do not count towards a quorum. */
 export interface Unfit {
-  /** Members that do not vote: their disk fails, or is an old copy. They serve no rows either. */
+  /** Members that do not vote because their disk is failing or stale. They serve no rows either. */
   readonly mute: ReadonlySet<HostId>
-  /** Members that take no rows, the mute ones included. */
+  /** Members that reject writes, including those that do not vote. */
   readonly refusing: ReadonlySet<HostId>
 }
 
-/** Only members: the last word of one that was replaced for its old disk is remembered for days. */
+/**
+ * Returns the members that do not vote. Non-members are excluded, because the last state of a node
+ * that was replaced for a stale disk is remembered for days.
+ */
 export function muteIn({ peers, current }: RingView): ReadonlySet<HostId> {
   const mute = peers.filter(({ votes }) => !votes).map(({ hostId }) => hostId)
   return new Set(mute.filter((hostId) => current && memberOf(current.record, hostId)))
 }
 
-/** How many voters are left that vote. */
+/** Counts the ring voters that are neither lost nor non-voting. */
 export function ableWithout(
   record: RingRecord,
   lost: ReadonlySet<HostId>,
@@ -36,7 +42,10 @@ export function ableWithout(
   return votersOf(record).filter(({ hostId }) => !lost.has(hostId) && !mute.has(hostId)).length
 }
 
-/** The worst loss over the votes and all ranges, counted in each datacenter by itself, as removals are judged. */
+/**
+ * Returns the worst loss across the ring voters and all ranges. Replicas are counted per
+ * datacenter, as when a removal is validated.
+ */
 export function lackingWithout(
   record: RingRecord,
   lost: ReadonlySet<HostId>,
@@ -65,16 +74,22 @@ export function lackingWithout(
   return lacking
 }
 
-/** What the ring lacks without one member while all others are there and well. */
+/** Returns the loss without one member, assuming that all others are healthy. */
 export function lackingAtBest(record: RingRecord, hostId: HostId): Lacking {
   const nobody = new Set<HostId>()
   return lackingWithout(record, new Set([hostId]), { mute: nobody, refusing: nobody })
 }
 
-/** Findings of a node about itself that ask for a new disk: only the others know when they can do without the old one. */
+/**
+ * Self-reported findings that call for a new disk. Only the other nodes know when the old one can
+ * be discarded.
+ */
 export const OLD_DISKS: readonly string[] = ['rows.old-disk', 'locks.old-disk']
 
-/** How a new agent takes the place of a member whose disk is of no use; undefined while the others need that one. */
+/**
+ * Returns the steps to replace a member whose disk is unusable, or undefined while the others still
+ * need that member.
+ */
 export function successionOf(
   record: RingRecord,
   { down, mute, refusing }: Unfit & { readonly down: ReadonlySet<HostId> },
@@ -86,7 +101,8 @@ export function successionOf(
   const unfit = { mute: others(mute), refusing: others(refusing) }
   const now = lackingWithout(record, new Set([...down, hostId]), unfit)
   if (now === 'nothing') return [replacing(record, member)]
-  // Of two copies or one, the others never have a majority: the ring asks before it lets the new agent in.
+  // With one or two replicas the others can never form a majority, so the ring asks for
+  // confirmation before it admits the new agent.
   const atBest = lackingAtBest(record, hostId)
   const isAlone = others(down).size + unfit.refusing.size === 0
   return now === 'last copies' && atBest === now && isAlone

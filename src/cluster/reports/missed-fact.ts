@@ -1,7 +1,7 @@
 /**
- * Which replicas may lack writes. Each coordinator publishes the replicas that missed its writes, and any
- * agent can merge these facts. The fact of a coordinator that is down or stopped still counts; that of one
- * that left the ring, or lost its disk, is gone.
+ * Tracks which replicas may lack writes. Each coordinator publishes the replicas that missed its
+ * writes, and any agent can merge these metadata entries. The entry of a coordinator that is down
+ * or stopped still counts; that of one that left the ring or lost its disk does not.
  */
 import { as, beginning, encoded, first, struct, varint, type Infer } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -9,51 +9,54 @@ import type { GossipView } from '../../gossip/view.js'
 import { hostId } from '../record/fields.js'
 import { memberOf, type RingRecord } from '../record/record.js'
 
-/** What one replica may lack of one keyspace. Times are epoch milliseconds. */
+/** The writes to one keyspace that one replica may have missed. Times are epoch milliseconds. */
 export interface Missed {
   readonly hostId: HostId
   readonly keyspace: string
-  /** The epoch of the record under which the replica missed the last write. */
+  /** The ring epoch in which the replica last missed a write. */
   readonly epoch: number
   /** When the first absence with a missed write began. */
   readonly from: number
-  /** The length of all such absences that are over, in milliseconds. */
+  /** The total length of all such absences that have ended, in milliseconds. */
   readonly away: number
-  /** When the present absence began; 0: the replica is back. */
+  /** When the current absence began, or 0 if the replica is back. */
   readonly since: number
-  /** A hint was written for each missed row; absent in entries of builds that knew no hints. */
+  /**
+   * Whether a hint was written for every missed row. Absent in entries from builds without hinted
+   * handoff.
+   */
   readonly hinted?: boolean
 }
 
 export const MISSED_FACT = 'missed'
 
-/** Most replicas that one coordinator names. */
+/** Maximum number of replicas in one coordinator's entry. */
 const MOST = 256
-/** Most bytes of one absence: a host id and three times. */
+/** A host ID and three times. */
 const EACH_BYTES = 16 + 3 * 8
 
 const time = as(varint, Math.round, (held) => held)
 
-/** The absences of one replica, over all keyspaces. */
+/** The absences of one replica, across all keyspaces. */
 const Absence = struct({
   hostId,
-  /** When its first absence began, in epoch ms. */
+  /** When the replica's first absence began, in epoch ms. */
   from: time,
-  /** How long it was away in all, without the present absence, in ms. */
+  /** Total downtime excluding the current absence, in ms. */
   away: time,
-  /** When the present absence began, in epoch ms; 0 while the replica is there. */
+  /** When the current absence began, in epoch ms, or 0 while the replica is up. */
   since: time,
 })
 export type Absence = Infer<typeof Absence>
 const Absences = first(Absence, MOST)
 
-/** null: no replica is known to lack anything, and no fact is needed. */
+/** Returns null, which deletes the entry, if no replica is known to have missed a write. */
 export function missedFactBytes(all: readonly Missed[]): Uint8Array | null {
   const told = together(all)
   return told.length === 0 ? null : encoded(Absences, told, 8 + MOST * EACH_BYTES)
 }
 
-/** How long each replica was away in all by now: the longest time that any coordinator names. */
+/** Returns each replica's total downtime up to `now`: the longest that any coordinator reports. */
 export function missedIn(
   { members }: Pick<GossipView, 'members'>,
   now: number,
@@ -64,7 +67,7 @@ export function missedIn(
     const isOut = gone !== null && (record && memberOf(record, hostId)) === undefined
     if (isOut || value === undefined) return []
     return readMissed(value).map(({ since, away, ...each }) => {
-      // A coordinator that is down cannot tell that the replica is back.
+      // A coordinator that is down cannot report that the replica is back.
       const back = liveness === 'down' ? upSince(members, each.hostId) : 0
       const end = back > since ? back : now
       return { ...each, away: away + (since > 0 ? Math.max(0, end - since) : 0), since: 0 }
@@ -84,7 +87,7 @@ export function readMissed(bytes: Uint8Array): readonly Absence[] {
   return beginning(Absences, bytes) ?? []
 }
 
-/** Merges the absences of each replica into one; in order of host id. */
+/** Merges the absences of each replica into one, sorted by host ID. */
 function together(all: readonly Absence[]): Absence[] {
   const found = new Map<HostId, Absence>()
   for (const { hostId, from, away, since } of all) {

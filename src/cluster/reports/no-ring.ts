@@ -1,4 +1,4 @@
-/** Why an agent belongs to no ring, and what its seeds have to do with it. */
+/** Findings that explain why an agent belongs to no ring, including problems with its seeds. */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { listed } from '../../base/listed.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
@@ -16,13 +16,16 @@ export const JOINS_AUTOMATICALLY: AdvisedStep = {
   for: 'the node joins automatically. If it does not, its log has the reason',
 }
 
-/** The nodes that say that they hold a record of another ring of this name. */
+/** Returns the nodes that report a record of another ring with the same cluster name. */
 export function inOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId> {
   const others = peers.filter((peer) => peer.clusterId !== clusterId)
   return new Set(others.map(({ hostId }) => hostId))
 }
 
-/** The same without those that stopped in order, or were forgotten: their last word is remembered for days. */
+/**
+ * Returns the peers in other rings, except those that stopped gracefully or were forgotten, whose
+ * last state is remembered for days.
+ */
 export function stillInOtherRings(
   { members }: Pick<GossipView, 'members'>,
   { clusterId, peers }: RingView,
@@ -31,29 +34,30 @@ export function stillInOtherRings(
   return peers.filter((peer) => peer.clusterId !== clusterId && !left.has(peer.hostId))
 }
 
-/** Seeds that answered, but belong to a cluster of another name. */
+/** Reports seeds that responded but belong to a cluster with another name. */
 export function seedForeign({ cluster, seeds, members }: GossipView, ring: RingView): Finding[] {
-  // `ring.foreign` tells of another ring of this name. Of each ring only one address is kept, so its other seeds
-  // cannot be told from seeds of another name.
+  // `ring.foreign` already reports another ring with the same name. Only one address per ring is
+  // kept, so its other seeds cannot be distinguished from seeds of another cluster.
   const isNamesake = ring.current !== null && stillInOtherRings({ members }, ring).length > 0
   if (isNamesake || ring.foreigners.length > 0) return []
-  // A member cannot change its cluster: its data belongs to that one.
+  // A ring member cannot switch clusters, because its data belongs to the current one.
   const canSwitch = ring.current === null
   return seeds
     .filter(({ state }) => state === 'foreign')
     .map(({ address: seed }) => createFinding('seed.foreign', { seed, cluster, canSwitch }))
 }
 
-/** What an agent finds of itself that keeps it from its ring, or from founding one. */
+/** Self-reported findings that keep an agent from joining or bootstrapping a ring. */
 const ALONE: readonly string[] = [
   ...['node.outside', 'udp.blocked', 'bind.loopback', 'key.unknown', 'seed.foreign'],
 ]
 
 export function ringMissing(view: GossipView, ring: RingView): Finding[] {
-  // It says itself why it is in none.
+  // The agent already reports why it has no ring.
   const self = view.members.find((member) => member.self)
   if (self !== undefined && findingsIn(self).some(({ code }) => ALONE.includes(code))) return []
-  // After a recovery the survivors go on in a ring that this agent takes for a stranger to the one that it met first.
+  // After a recovery, the survivors continue in a new ring, which this agent considers foreign to
+  // the ring that it saw first.
   const [heir] = ring.foreigners
   if (heir !== undefined && ring.peers.length > 0 && ring.peers.every(({ present }) => !present)) {
     const evidence = { reason: 'ring-superseded', clusterId: heir.id } as const
@@ -74,7 +78,7 @@ export function ringMissing(view: GossipView, ring: RingView): Finding[] {
     const { why: reason, steps } = ring.obstacle
     return [createFinding('ring.too-large', { reason }, steps)]
   }
-  // No bootstrap is advised before the seeds are right.
+  // Do not advise a bootstrap until the seeds are correct.
   return seedForeign(view, ring).length > 0 ? [] : [explainMissingRing(view, ring)]
 }
 
@@ -83,7 +87,7 @@ export function explainMissingRing(
   view: Pick<GossipView, 'members' | 'seeds'>,
   { bootstrap }: Pick<RingView, 'bootstrap'>,
 ): Finding {
-  // A silent seed may have a ring, and a second one would never merge with it.
+  // An unresponsive seed may have a ring, and a second ring would never merge with it.
   const seed = view.seeds.find(({ state }) => state === 'trying')
   const silentSeed = seed && {
     address: seed.address,
@@ -121,7 +125,10 @@ const REJOIN_INSTEAD = msg`If this host already belongs to a cluster, do not boo
   agent with an empty ${setting('dataDir')} and the flags that ${remoteCommand('cluster join-token')}
   on another host shows`
 
-/** Others may have promised to found a ring with the node that this one was before it lost its disk. Only they know. */
+/**
+ * If this node has lost its disk, other nodes may have committed to a bootstrap with its former
+ * identity. Only they can tell, so refer the operator to one of them.
+ */
 function askingFounders({ members }: Pick<GossipView, 'members'>): AdvisedStep[] {
   const self = members.find((member) => member.self)
   const isFormer = ({ liveness, address }: MemberView): boolean =>
@@ -138,7 +145,10 @@ function askingFounders({ members }: Pick<GossipView, 'members'>): AdvisedStep[]
   ]
 }
 
-/** A first record needs all that it lists, so it waits for ever for one that has lost its disk. */
+/**
+ * Reports a bootstrap in progress. The first ring record needs every member that it lists, so it
+ * waits forever for one that has lost its disk.
+ */
 export function founding({ members }: GossipView, { pledged, founders }: RingView): Finding {
   const up = new Set(
     members.filter(({ liveness }) => liveness !== 'down').map((each) => each.hostId),
@@ -151,7 +161,7 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
       { do: 'wait', for: 'the ring exists once all of them have responded' },
     ])
   const others = founders.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
-  // Founders on one host have the same name by default.
+  // Exclude initial members by host ID, because agents on one host share a default name.
   const newcomers = members.filter(
     ({ hostId }) => up.has(hostId) && founders.every((each) => each.hostId !== hostId),
   )
@@ -168,10 +178,10 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
 }
 
 /**
- * Where this finds something, nobody may be advised to found a ring: a second one would keep new rows and
- * grant locks beside the first.
+ * Reports that other agents have a ring which this agent has not joined. A bootstrap must not be
+ * advised then, because a second ring would accept writes and grant locks alongside the first.
  *
- * @returns undefined for an agent that has a record, and where no agent that is up has one
+ * @returns undefined if this agent has a ring record, or if no live agent has one
  */
 export function notJoined(
   { members }: Pick<GossipView, 'members'>,

@@ -1,31 +1,36 @@
 /**
- * Up to what time the replicas of a keyspace are proved to be equal, for the ranges that one node
- * keeps. Status and metrics show this; an operator may ask for a newer proof.
+ * The time up to which repair has found the replicas of a keyspace equal, for the ranges of one
+ * node. Shown in status and metrics; an operator can trigger a repair to advance it.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 
 export interface Proof {
-  /** The label of the keyspace in the record. */
+  /** The keyspace's label in the ring record. */
   readonly keyspace: string
   /**
-   * The lowest floor of the ranges that this node keeps, in epoch milliseconds: every write up to
-   * then is on all replicas. null: some range has never been proved.
+   * The lowest repair watermark of this node's ranges, in epoch milliseconds: every write up to
+   * then is on all replicas. Null if some range has never been repaired.
    */
   readonly upTo: Millis | null
-  /** When this node began to wait for the first proof, if `upTo` is null; epoch milliseconds. */
+  /**
+   * If `upTo` is null, when this node began waiting for the first repair, in epoch milliseconds.
+   */
   readonly since: Millis
-  /** Tombstones that this node keeps until a floor reaches them. */
+  /** Number of tombstones that this node keeps until the watermark passes them. */
   readonly marks: number
-  /** Members that hold up the lowest floor, such as replicas that are down; empty: none does. */
+  /** Members that hold back the lowest watermark, such as replicas that are down. */
   readonly waitsFor: readonly HostId[]
 }
 
-/** What a data plane shows of its repair, and how it is hurried. */
+/** A data plane's interface for reporting and triggering repair. */
 export interface Proving {
-  /** One for each keyspace of which this node keeps a range, in order of the label. */
+  /** One entry for each keyspace of which this node has a range, sorted by label. */
   readonly proofs: readonly Proof[]
-  /** Compares soon: everything, one keyspace by its label, or one range of that. */
+  /**
+   * Triggers a repair soon: of everything, of one keyspace (by label), or of one range of that
+   * keyspace.
+   */
   hasten(keyspace?: string, range?: Range): void
 }

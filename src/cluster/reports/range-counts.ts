@@ -7,7 +7,7 @@ import { majority, type RecordKeyspace, type RingRecord } from '../record/record
 import type { RangeCounts } from './findings/data-findings.js'
 
 interface KeyspaceRangeCounts extends RangeCounts {
-  /** The most ranges that would lose their quorum if one more node failed. */
+  /** The largest number of ranges that would lose their quorum if one more node failed. */
   readonly atRisk: number
 }
 

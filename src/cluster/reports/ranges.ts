@@ -1,4 +1,4 @@
-/** The answer to `GET /v1/ranges`: every range of a keyspace with its replicas, the primary first. */
+/** The response to `GET /v1/ranges`: every range of a keyspace with its replicas, primary first. */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { describeReplication } from '../../ring/replication.js'
@@ -15,25 +15,33 @@ import type { Waiting } from './waiting.js'
 export interface KeyspaceRanges {
   readonly keyspace: string
   readonly replication: string
-  /** Who named the replication: the ring's record, the caller, or nobody. */
+  /** Where the replication setting comes from: the ring record, the caller, or the default. */
   readonly replicationFrom: Keyspace['from']
   readonly epoch: number | null
   readonly digest: string | null
   readonly waitingFor: readonly Waiting[]
-  /** All nodes that are replicas of a range, in order of host id. */
+  /** All nodes that are replicas of a range, sorted by host ID. */
   readonly nodes: readonly Endpoint[]
-  /** All ranges in token order; as many as there are tokens. */
+  /** All ranges in token order, one per token. */
   readonly ranges: readonly KeyspaceRange[]
-  /** `NAME@EPOCH` tells the keyspace from a dropped one of the same name; null: no record has it. */
+  /**
+   * `NAME@EPOCH`, which distinguishes the keyspace from a dropped one of the same name. Null if the
+   * ring record has no such keyspace.
+   */
   readonly label: string | null
-  /** All nodes that take writes, in order of host id: `nodes`, and those that ranges move to. */
+  /**
+   * All nodes that receive writes, sorted by host ID: `nodes`, and the targets of range movements.
+   */
   readonly writers: readonly Endpoint[]
-  /** The nodes that each range is written to and read from; empty where no record has the keyspace. */
+  /** The write and read replicas of each range. Empty if the ring record has no such keyspace. */
   readonly served: readonly ServedRange[]
 }
 
 export interface KeyspaceRange {
-  /** Left excluded, right included; the first one wraps around the end of the ring. */
+  /**
+   * The left token is excluded and the right one included. The first range wraps around the end of
+   * the ring.
+   */
   readonly range: readonly [left: string, right: string]
   readonly replicas: readonly HostId[]
 }

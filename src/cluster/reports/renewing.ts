@@ -1,6 +1,7 @@
 /**
- * How a member that runs gets a new disk, or a restart. The first costs a copy and a vote, the second the rows that it
- * serves until a majority of the voters has answered it: so both wait for everybody whom the others need meanwhile.
+ * Advice for replacing the disk of a running member, or restarting it. A replacement costs a
+ * replica and a vote, and a restarted member serves no rows until a majority of the voters has
+ * responded. Both are therefore advised only once the cluster can do without the member.
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -9,7 +10,7 @@ import { calledIn } from '../recovery-advice.js'
 import { seeingTo, type Away } from './away.js'
 import { lackingAtBest, successionOf } from './lacking.js'
 
-/** The steps where the disk of a member that runs cannot be trusted any more, for it is an earlier copy. */
+/** Returns the steps for a running member whose disk is stale. */
 export function renewing(record: RingRecord, away: Away, hostId: HostId): readonly AdvisedStep[] {
   const member = memberOf(record, hostId)
   if (member === undefined) return []
@@ -19,7 +20,10 @@ export function renewing(record: RingRecord, away: Away, hostId: HostId): readon
   return [keeping(record, [hostId, ...mute]), ...before(away)]
 }
 
-/** A restart with other flags: nobody who runs is restarted while the ring cannot change. */
+/**
+ * Returns the steps to restart a member with different flags. No running member is restarted while
+ * the ring has no quorum.
+ */
 export function restarting(
   record: RingRecord,
   away: Away,
@@ -33,7 +37,10 @@ export function restarting(
   return [{ do: 'restart', node, ...(flags && { flags }), ...(halts && { halts }) }]
 }
 
-/** What brings votes and copies back: first those that are down, then those that run and whose disk is of no use. */
+/**
+ * Returns the steps that restore votes and replicas: first for members that are down, then for
+ * running members with an unusable disk.
+ */
 export function mending(record: RingRecord, away: Away): readonly AdvisedStep[] {
   if (away.steps.length > 0) return away.steps
   const [old] = away.outdated
@@ -45,7 +52,10 @@ function keeping(record: RingRecord, hostIds: readonly HostId[]): AdvisedStep {
   return { do: 'keep', nodes: hostIds.map((hostId) => nameIn(record, hostId)) }
 }
 
-/** What has to come first: those that are down; or, where all run, the way out for old disks everywhere. */
+/**
+ * Returns what must happen first: recovering the members that are down or, if all are running, the
+ * runbook section on stale disks.
+ */
 function before({ steps }: Away): readonly AdvisedStep[] {
   return steps.length === 0 ? [{ do: 'read', section: 'voter.mute' }] : steps
 }

@@ -1,7 +1,7 @@
 /**
- * The gossip fact about the repair of a node: up to what time its copies are proved to be equal to
- * those of other replicas, and for which members it keeps hints. So any agent can show the whole
- * cluster.
+ * The metadata entry with a node's repair progress: up to what time its replicas are known to be
+ * consistent, and for which members it stores hints. It lets any agent show the repair status of
+ * the whole cluster.
  */
 import {
   as,
@@ -20,22 +20,22 @@ import type { Proof } from './proof.js'
 
 export const REPAIR_FACT = 'repair'
 
-// All members hold this fact of each node, so its lists are short: entries beyond the limits are
-// left out.
-/** Keyspaces in the fact, those with the oldest proofs first. */
+// Every member stores this entry for every node, so its lists are short. Items beyond the limits
+// are omitted.
+/** The keyspaces with the oldest repairs are reported first. */
 export const PROOFS = 16
-/** Members in the fact for which hints are kept. */
+/** Maximum number of members for which hints are reported. */
 const HINTED = 32
-/** Members for each keyspace that hold up its proof. */
+/** Maximum number of members per keyspace that are reported as blocking its repair. */
 const WAITED = 4
-/** The longest label of a keyspace. */
+/** Maximum length of a keyspace label. */
 const LABEL_BYTES = 65
-/** Room for all of that in bytes, 16 for each host id. */
+/** Upper bound on the encoded size, at 16 bytes per host ID. */
 const CAPACITY = 8 + PROOFS * (LABEL_BYTES + 20 + WAITED * 16) + HINTED * 32
 
 /**
- * Times are rounded down to the minute, so that a rising floor does not publish the fact all the
- * time.
+ * Times are rounded down to the minute, so that a rising watermark does not republish the entry
+ * constantly.
  */
 const MINUTE: Millis = 60_000
 const minutes = as(
@@ -45,8 +45,8 @@ const minutes = as(
 )
 
 /**
- * How far a keyspace is proved. `since` is written only where `upTo` is null: nothing is proved
- * yet.
+ * Codec for a keyspace's repair watermark. `since` is written only if `upTo` is null, meaning that
+ * no repair has completed yet.
  */
 const extent: Codec<Pick<Proof, 'upTo' | 'since'>> = {
   write: (out, { upTo, since }) => {
@@ -75,14 +75,14 @@ const Repair = struct({
     PROOFS,
   ),
   /**
-   * The members for which hints are kept, and how many. `more`: when the member last missed a row
-   * for which there was no room for a hint.
+   * The number of hints stored for each member. `more` is when the member last missed a row for
+   * which there was no space for a hint.
    */
   hints: first(struct({ hostId, count: varint, more: minutes }), HINTED),
 })
 export type Repair = Infer<typeof Repair>
 
-/** null: there is nothing to tell. */
+/** Returns null if there is nothing to report. */
 export function repairFactBytes({ proofs, hints }: Repair): Uint8Array | null {
   if (proofs.length + hints.length === 0) return null
   const least = [...proofs].sort((a, b) => (a.upTo ?? 0) - (b.upTo ?? 0))

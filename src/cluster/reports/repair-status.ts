@@ -1,4 +1,4 @@
-/** How far the replicas of each keyspace are proved equal, and which nodes lack writes. */
+/** Summarizes the repair progress of each keyspace, and which nodes lack writes. */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -8,16 +8,19 @@ import { CURRENT_FACT, readCurrentFact } from './current-fact.js'
 import type { Proof } from './proof.js'
 import { PROOFS, readRepairFact, REPAIR_FACT } from './repair-fact.js'
 
-/** How far a keyspace is proved equal: as far as the node whose copies are proved least. */
+/** The repair progress of a keyspace, which is that of its least recently repaired node. */
 export interface ProvedKeyspace {
   readonly keyspace: string
-  /** Writes up to this time, in epoch ms, are equal on all replicas; null: not all was compared yet. */
+  /**
+   * Writes up to this time, in epoch ms, are on all replicas. Null if the first full repair has not
+   * completed.
+   */
   readonly provedTo: Millis | null
-  /** Since when a first proof has been missing, in epoch ms. */
+  /** Since when the first full repair has been outstanding, in epoch ms. */
   readonly since: Millis
-  /** Tombstones that the replicas still keep, counted on each. */
+  /** Tombstones that are still stored, summed over all replicas. */
   readonly marks: number
-  /** Names of the nodes that have to answer before the proof can go on. */
+  /** Names of the nodes that must respond before repair can continue. */
   readonly waitsFor: readonly string[]
 }
 
@@ -25,7 +28,7 @@ export interface BehindNode {
   readonly name: string
   readonly hostId: HostId
   readonly liveness: MemberView['liveness']
-  /** Rows that coordinators keep as hints for the node. */
+  /** Number of rows that coordinators store as hints for the node. */
   readonly rows: number
   /** Whether the node missed further rows, whose keys no coordinator kept. */
   readonly more: boolean
@@ -69,8 +72,8 @@ export function repairStatus({ members }: GossipView, record: RingRecord): Repai
 }
 
 /**
- * What a node tells of a keyspace. It names the keyspaces that are proved least: if its list is full, one that is
- * not there is proved as far as the last in the list, or farther.
+ * Returns one node's progress for a keyspace. A node reports only its least recently repaired
+ * keyspaces, so if its list is full, an unlisted keyspace is at least as far as the last entry.
  */
 function proofOf(keyspace: string, proofs: readonly Proof[]): Proof | readonly [] {
   const named = proofs.find((proof) => proof.keyspace === keyspace)
@@ -78,7 +81,9 @@ function proofOf(keyspace: string, proofs: readonly Proof[]): Proof | readonly [
   return named ?? (last && { ...last, keyspace, marks: 0, waitsFor: [] }) ?? []
 }
 
-/** Whether a node has rows and does not say yet that they are up to date since its start. */
+/**
+ * Whether a node stores rows and has not yet announced that they are up to date since it started.
+ */
 function isBehind(member: MemberView, { features }: RingRecord): boolean {
   if (!hasFeature(features, 'replicaFreshness') || factOf(member, REPAIR_FACT) === null)
     return false

@@ -1,6 +1,6 @@
 /**
- * The answer of `GET /v1/ring`: every node with its tokens and its share, enough for a program to build
- * the same ring.
+ * The response to `GET /v1/ring`: every node with its tokens and ownership, which is enough for an
+ * application to build the same ring.
  */
 import type { GossipView } from '../../gossip/view.js'
 import { describeReplication } from '../../ring/replication.js'
@@ -16,17 +16,23 @@ import { clusterIdOf } from '../record/record.js'
 /** Which node owns which tokens. */
 export interface RingStatus {
   readonly cluster: string
-  /** null, like epoch and digest, before there is a record: see known-ring.ts. */
+  /** Null, like `epoch` and `digest`, until a ring record exists: see `known-ring.ts`. */
   readonly clusterId: string | null
   readonly epoch: number | null
   readonly digest: string | null
   readonly keyspace: string | null
   readonly replication: string | null
-  /** Nodes whose tokens the asked agent has not heard yet. */
+  /** Nodes whose tokens the responding agent has not received yet. */
   readonly waitingFor: readonly Waiting[]
-  /** All nodes that may own tokens: members that have not left, down or not, in order of host id. */
+  /**
+   * All nodes that may own tokens, sorted by host ID: the members that have not left, including
+   * those that are down.
+   */
   readonly nodes: readonly RingNode[]
-  /** Tokens that two nodes published before there was a record: the lower host id has them. */
+  /**
+   * Tokens that two nodes published before a ring record existed. The node with the lower host ID
+   * wins.
+   */
   readonly clashes: readonly RingClash[]
 }
 
@@ -76,7 +82,7 @@ export function unheardOf({ members }: GossipView, { unheard }: KnownRing): Wait
     .map(({ name, hostId }) => ({ name, hostId, for: 'its tokens' }))
 }
 
-/** The tokens of every member as text, ascending. */
+/** Returns the tokens of every member as strings, ascending. */
 function tokensOf({ ring }: KnownRing): Map<HostId, string[]> {
   const lists = ring.members.map((): string[] => [])
   ring.tokens.owners.forEach((owner, i) => lists[owner]?.push(formatToken(ring.tokenAt(i))))

@@ -1,6 +1,6 @@
 /**
- * The nodes that each range is written to and read from at one epoch, and since when. Users who run a
- * store of their own send its requests by this while ranges move.
+ * The write and read replicas of each range at one epoch, and since when they apply. Users who run
+ * an external store route its requests by these while ranges move.
  */
 import { known } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -10,35 +10,41 @@ import { placesOf, ringsIn, samePlaces, type Places } from '../plan/places.js'
 import type { RingRecord } from '../record/record.js'
 
 export interface Served {
-  /** Sets of replicas, two while the range moves: a write needs its consistency level in each set. */
+  /**
+   * The write replica sets, two while the range is moving. A write must reach its consistency level
+   * in each set.
+   */
   readonly writes: readonly (readonly HostId[])[]
   readonly reads: readonly HostId[]
-  /** The epoch of the last change of these sets: requests by an earlier epoch are refused. */
+  /** The epoch of the last change to these sets. Requests with an earlier epoch are rejected. */
   readonly since: number
 }
 
-/** Left excluded, right included; the first one wraps around the end of the ring. */
+/**
+ * The left token is excluded and the right one included. The first range wraps around the end of
+ * the ring.
+ */
 export interface ServedRange extends Served {
   readonly range: readonly [left: string, right: string]
 }
 
 /**
- * How many earlier records are compared to find the last change. `since` is never earlier, so a client that
- * goes by an older record has to ask again, even if its range has not changed.
+ * Number of earlier records that are compared to find the last change. `since` never goes further
+ * back, so a client with an older record must refresh even if its range has not changed.
  */
 const LOOK_BACK = 8
 
 /**
- * All ranges in token order. Neighbours that the same nodes serve are one range.
+ * Returns all ranges in token order, merging adjacent ranges with the same replicas.
  *
- * @param history the records up to the epoch in question, the newest last, without a gap
- * @param keyspace label of the keyspace
+ * @param history consecutive records up to the epoch in question, newest last
+ * @param keyspace the keyspace's label
  */
 export function servedRanges(history: readonly RingRecord[], keyspace: string): ServedRange[] {
   const recent = history.slice(-1 - LOOK_BACK)
   const newest = recent.at(-1)
   if (newest === undefined || ringsIn(newest, keyspace).length === 0) return []
-  // Borders of earlier rings count too: only a part of a present range may have changed since.
+  // Include the boundaries of earlier rings, because only part of a current range may have changed.
   const tokens = bordersOf(recent.flatMap((record) => ringsIn(record, keyspace)))
   const places = tokens.map((token) => placesAt(newest, keyspace, token))
   const since = lastChanges(recent, keyspace, tokens, places)
@@ -48,7 +54,9 @@ export function servedRanges(history: readonly RingRecord[], keyspace: string): 
   )
 }
 
-/** The nodes that serve one key; undefined where the record has no such keyspace. */
+/**
+ * Returns the replicas that serve one token, or undefined if the ring record has no such keyspace.
+ */
 export function servedKey(
   history: readonly RingRecord[],
   keyspace: string,
@@ -62,14 +70,17 @@ export function servedKey(
   return servedAt(places, since)
 }
 
-/** The tokens of all these rings, ascending, each once. */
+/** Returns the distinct tokens of all these rings, ascending. */
 function bordersOf(rings: readonly Ring[]): readonly Token[] {
   const different = rings.filter((ring, i) => i === 0 || !sameTokens(ring, rings[i - 1]))
   const all = different.flatMap((ring) =>
     Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)),
   )
   if (different.length > 1) all.sort(compareTokens)
-  return all.filter((token, i) => i === 0 || compareTokens(known(all[i - 1], 'one'), token) !== 0)
+  return all.filter(
+    (token, i) =>
+      i === 0 || compareTokens(known(all[i - 1], 'the previous token exists'), token) !== 0,
+  )
 }
 
 function sameTokens(a: Ring, b: Ring | undefined): boolean {
@@ -79,14 +90,13 @@ function sameTokens(a: Ring, b: Ring | undefined): boolean {
   return left.hi.every((hi, i) => hi === right.hi[i] && left.lo[i] === right.lo[i])
 }
 
-/** Joins neighbours that the same nodes serve into one range. */
 function rangesOf(tokens: readonly Token[], served: readonly Served[]): ServedRange[] {
   const names = tokens.map(formatToken)
   const ranges: ServedRange[] = []
   for (const [i, each] of served.entries()) {
     const right = known(names[i], 'a name for each token')
     const last = ranges.at(-1)
-    // The first range is joined with none: it wraps around the end of the ring.
+    // The first range is never merged, because it wraps around the end of the ring.
     if (last !== undefined && ranges.length > 1 && isAlike(last, each))
       ranges[ranges.length - 1] = { ...last, range: [last.range[0], right] }
     else ranges.push({ range: [names.at(i - 1) ?? right, right], ...each })
@@ -110,7 +120,7 @@ function placesAt(record: RingRecord, keyspace: string, token: Token): Places {
   return known(placesOf(record, { keyspace, token }), 'a keyspace of the record')
 }
 
-/** For each token, the epoch of the first recent record since which its places have been the same. */
+/** Returns, for each token, the earliest recent epoch since which its replicas have not changed. */
 function lastChanges(
   recent: readonly RingRecord[],
   keyspace: string,

@@ -1,6 +1,7 @@
 /**
- * What runs beside the agents, such as databases and web servers, as agents tell each other of it. What there is and how
- * it is are two facts: an end is a few bytes, which reach everybody with the next messages.
+ * Gossip metadata about the services that run next to the agents, such as databases and web
+ * servers. Definitions and health are separate entries, so that a health change is only a few bytes
+ * and spreads with the next gossip messages.
  */
 import {
   beginning,
@@ -22,77 +23,86 @@ import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import { VALUE_MAX } from '../../gossip/wire/claim.js'
 
-/** What each service of an agent is. */
+/** The entry with the definitions of an agent's services. */
 export const SERVICES_FACT = 'services'
-/** Those of them that are not up, and why. */
+/** The entry that lists an agent's services that are not up, and why. */
 export const UNWELL_FACT = 'services.unwell'
 
-/** After services are said to end, until they may: Traefik, the slowest of the usual balancers, gathers changes for 2 s. */
+/**
+ * Delay between announcing that services are draining and letting them stop. Traefik, the slowest
+ * of the common load balancers, batches changes for 2 s.
+ */
 export const HEARD: Millis = 3000
 
-/** Most services of one agent. */
+/** Maximum number of services per agent. */
 export const SERVICES_MAX = 256
-/** Most tags of a service, and most texts. */
+/** Maximum number of tags of a service, and of its key-value pairs (`texts`). */
 export const TAGS_MAX = 32
-/** Longest id, host name and text, in bytes. */
+/** Maximum length of an ID, a host name, a tag, or a key or value. */
 export const TEXT_MAX = 255
-/** Longest name, as DNS has it, in bytes. */
+/** The length limit of a DNS label. */
 export const LABEL_MAX = 63
 
 const ToldService = struct({
-  /** Tells the services of one agent apart. */
+  /** Unique among the services of one agent. */
   id: text(TEXT_MAX),
   name: text(LABEL_MAX),
-  /** '' for the host of the agent. */
+  /** '' means the agent's host. */
   host: text(TEXT_MAX),
   port: u16,
   tags: list(text(TEXT_MAX), TAGS_MAX),
   texts: list(pair(text(TEXT_MAX), text(TEXT_MAX)), TAGS_MAX),
 })
-/** A service that runs beside an agent. */
+/** A service that runs next to an agent. */
 export type ToldService = Infer<typeof ToldService>
 const Services = list(ToldService, SERVICES_MAX)
 
 /**
- * Of how many the last words of their checks are told, and how much of them, in bytes. A fact has room for these beside the
- * ids of all services that are `fit`, however long these are.
+ * For how many services the check output is published, and how many bytes of each. These always fit
+ * in one entry along with the IDs of any list of services that passes `fit`.
  */
 const [WORDY, WORDS] = [28, 200]
 const Unwell = struct({ id: text(TEXT_MAX), state: choice('starting', 'failing', 'draining') })
 const AllUnwell = pair(list(Unwell, SERVICES_MAX), first(cut(WORDS), WORDY))
 
-/** What keeps a service from being up. */
+/** Why a service is not up. */
 export interface UnwellService extends Infer<typeof Unwell> {
-  /** The last words of its check. */
+  /** The latest output of the service's health check. */
   readonly words: string
 }
 
-/** Whether so many bytes of one fact have room for them: JSON takes more. */
+/**
+ * Whether the services fit in a metadata entry of the given size. Their JSON size serves as an
+ * upper bound.
+ */
 export function fit(services: readonly ToldService[], room = VALUE_MAX): boolean {
   return services.length <= SERVICES_MAX && utf8Length(JSON.stringify(services)) <= room
 }
 
-/** @param services fit @returns null for none */
+/**
+ * @param services must pass `fit`
+ * @returns null if there are no services
+ */
 export function servicesBytes(services: readonly ToldService[]): Uint8Array | null {
   return services.length === 0 ? null : encoded(Services, services, VALUE_MAX)
 }
 
-/** @returns null for none */
+/** @returns null if all services are up */
 export function unwellBytes(unwell: readonly UnwellService[]): Uint8Array | null {
   return unwell.length === 0
     ? null
     : encoded(AllUnwell, [unwell, unwell.map(({ words }) => words)], VALUE_MAX)
 }
 
-/** How a service is; `down` is said of those whose agent is down. */
+/** The health of a service. `down` means that its agent is down. */
 export type ServiceState = 'up' | 'starting' | 'failing' | 'draining' | 'down'
 
-/** A service where it runs. */
+/** A service on a particular node, with its health. */
 export interface ServiceInstance extends ToldService {
   readonly state: ServiceState
-  /** The last words of its check; '' while it is up. */
+  /** The latest output of the health check, or '' while the service is up. */
   readonly words: string
-  /** The name of the node beside which it runs. */
+  /** The name of the node that runs the service. */
   readonly node: string
   readonly hostId: HostId
   readonly dc: string
@@ -108,18 +118,18 @@ export function readUnwell(bytes: Uint8Array): readonly UnwellService[] {
   return unwell.map((each, i) => ({ ...each, words: words[i] ?? '' }))
 }
 
-/** All services of a cluster. */
+/** Returns all service instances of a cluster. */
 export function servicesIn({ members }: Pick<GossipView, 'members'>): readonly ServiceInstance[] {
   return members.flatMap(servicesOf)
 }
 
-/** What is asked of a member here. */
+/** The member fields that are needed to list its services. */
 type ServiceHost = Pick<
   MemberView,
   'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'gone' | 'facts'
 >
 
-/** The services beside one member, none of one that left or was removed. */
+/** Returns the services of one member. Empty for a member that left or was removed. */
 export function servicesOf(member: ServiceHost): readonly ServiceInstance[] {
   const bytesOf = (wanted: string): Uint8Array | undefined =>
     member.facts.find(({ key }) => key === wanted)?.value

@@ -1,4 +1,7 @@
-/** What a new agent has to be told to come into this very cluster: steps from the record alone do not know it. */
+/**
+ * Completes advice with the flags that a new agent needs to join this particular cluster, which the
+ * ring record alone does not provide.
+ */
 import { sayAll, type AdvisedStep } from '../../base/advice.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
@@ -9,13 +12,16 @@ import type { Banned } from '../record/record.js'
 import { joiningAnew, whyBanned } from '../recovery-advice.js'
 import { encryptionIn } from './encryption-fact.js'
 
-/** Agents that a new one contacts first; one of them may be down when it starts. */
+/** More than one seed is advised, because a seed may be down when the new agent starts. */
 const SEEDS = 3
 
-/** The flags for rows, by what the members keep. */
+/** The flag that enables each kind of store. */
 export const DATA_FLAGS: Readonly<Record<string, string>> = { kv: '--kv', own: '--own-data' }
 
-/** What became of this node, which left the ring for good and was started again with its old data, with the next steps. */
+/**
+ * Explains that this node was permanently removed from the ring and restarted with its old data,
+ * and gives the next steps.
+ */
 export function sayBanned(banned: Banned, view: GossipView): string {
   const steps = asTypedHere(joiningAnew(banned.name), view)
   return `${whyBanned('This node', banned)}. ${sayAll(steps)}`
@@ -28,7 +34,10 @@ export function isStarting(step: AdvisedStep): step is Starting {
   return step.do === 'replace' || step.do === 'join'
 }
 
-/** The steps as they are typed here: with the flags of the others, and with seeds where there is no code. */
+/**
+ * Adds this cluster's flags to the steps that start a new agent, and seeds if there is no join
+ * token.
+ */
 export function asTypedHere(
   steps: readonly AdvisedStep[],
   view: GossipView,
@@ -39,14 +48,15 @@ export function asTypedHere(
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
   const hasKeys = self !== undefined && encryptionIn(self.facts).keys.length > 0
   const data = DATA_FLAGS[keptIn(view).get(view.self) ?? '']
-  // Nobody answers any more where an agent is to be stopped or replaced.
+  // An agent that is to be stopped or replaced cannot serve as a seed.
   const stopped = steps.flatMap((step) =>
     step.do === 'stop' || step.do === 'replace' ? [step.node] : [],
   )
   const staying = known.filter(
     ({ name, hostId }) => !stopped.includes(name) && !stopped.includes(hostId),
   )
-  // A node that is to leave a ring of its own knows nobody else: the advice names whom it met.
+  // A node that is to leave its own single-node ring knows no other members, so use the seeds
+  // already in the advice.
   const met = steps.flatMap((step) => (isStarting(step) ? (step.seeds ?? []) : []))
   const seeds = staying.length === 0 ? met : staying.slice(0, SEEDS).map(({ address }) => address)
   const modes = live.map(({ facts }) => encryptionIn(facts).mode)
@@ -64,18 +74,21 @@ export function asTypedHere(
   })
 }
 
-/** What another agent has put there was right at its host. */
+/** Removes flags added by another agent, which were valid only on that agent's host. */
 function untyped({ seeds: _, more: __, ...asked }: Starting): Starting {
   return asked
 }
 
-/** With a code an agent encrypts, and hears nothing else: too early while others do not encrypt yet. */
+/**
+ * An agent with a join token accepts only encrypted traffic by default, which is too early while
+ * other agents do not encrypt yet.
+ */
 export function unsealed(modes: readonly string[]): string[] {
   const isPlain = modes.some((mode) => ['off', 'accept'].includes(mode))
   return isPlain ? ['--encryption', 'accept'] : []
 }
 
-/** Without a code it neither knows the name of the cluster nor listens to other hosts. */
+/** Without a join token, an agent neither knows the cluster name nor listens for other hosts. */
 export function unkeyed(cluster: string, seeds: readonly Address[]): string[] {
   const elsewhere = seeds.map(splitAddress).find((at) => at && !isLoopback(at.host))
   const everywhere = elsewhere?.host.includes(':') === true ? '[::]' : '0.0.0.0'

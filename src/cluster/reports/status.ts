@@ -1,6 +1,6 @@
 /**
- * The answer of `GET /v1/status`. Gossip knows which nodes are up; the record, once there is one, names
- * the members with their states and tokens.
+ * The response to `GET /v1/status`. Gossip provides liveness. The ring record, once there is one,
+ * provides the members with their states and tokens.
  */
 import { at } from '../../base/assert.js'
 import { readUtf8 } from '../../base/utf8.js'
@@ -18,7 +18,7 @@ import type { RingView } from './ring-view.js'
 import { servicesOf, type ServiceInstance } from './service-facts.js'
 import { newcomers, ringWaits, underWay, type Waiting } from './waiting.js'
 
-/** Where a node stands in the ring. */
+/** A node's state in the ring. */
 export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
 
 /** One node as `murmur status` shows it. */
@@ -32,49 +32,61 @@ export interface NodeStatus {
   readonly state: NodeState
   readonly generation: number
   readonly incarnation: number
-  /** Phi of the node's silence; null where this agent does not observe the node steadily. */
+  /**
+   * The node's phi accrual suspicion level, or null if this agent does not monitor the node
+   * continuously.
+   */
   readonly phi: number | null
-  /** Bytes of data as the node published it, null when it has not. */
+  /** The data size in bytes that the node has published, or null if it has not. */
   readonly load: number | null
   readonly tokens: number
   /**
-   * Share of the ring, 0..1: the ranges of its own tokens, or, for a keyspace, all ranges that it keeps a
-   * copy of. null where its tokens are not known.
+   * Fraction of the ring, 0..1: the ranges of the node's own tokens or, for a keyspace, all ranges
+   * that it replicates. Null if its tokens are not known.
    */
   readonly owns: number | null
-  /** Tags that operators gave the node; absent in the answers of agents that are too old for tags. */
+  /**
+   * Tags that operators gave the node. Absent in responses from agents that are too old for tags.
+   */
   readonly tags?: Readonly<Record<string, string>> | undefined
   /** The build that the node runs; null if it is unknown, as for agents of version 0.1.0. */
   readonly build?: BuildInfo | null | undefined
-  /** What runs beside its agent; absent where nothing does. */
+  /** The services that run next to the node's agent. Absent if there are none. */
   readonly services?: readonly Pick<ServiceInstance, 'name' | 'state'>[] | undefined
 }
 
-/** The answer of `GET /v1/status`: who is there, who is up, and whether all agree. */
+/**
+ * The response to `GET /v1/status`: the members, their liveness, and whether the cluster has
+ * converged.
+ */
 export interface ClusterStatus {
   readonly cluster: string
   readonly clusterId: string | null
   readonly epoch: number | null
   readonly digest: string | null
   /**
-   * Whether every live member heard from since the last change has the same view and the same record, no
-   * member is suspected, no change is pending, and no agent waits for its place in the ring.
+   * Whether the cluster has converged: every live member in contact since the last change has the
+   * same view and ring record, no member is suspected, no change is pending, and no agent is
+   * waiting to join the ring.
    */
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
   readonly nodes: readonly NodeStatus[]
-  /** The advice about members that are down; only agents add it. */
+  /** Advice about members that are down. Only agents add this field. */
   readonly next?: string | null | undefined
-  /** How many grave findings the doctor has; only agents add it. */
+  /** The number of critical findings of the doctor. Only agents add this field. */
   readonly grave?: number | undefined
 }
 
-/** @param keyspace whose copies `owns` counts; without one it is the share by tokens alone */
+/**
+ * @param keyspace the keyspace whose replicas `owns` counts. Without it, `owns` counts only primary
+ *   ranges.
+ */
 export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView): ClusterStatus {
   const held = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => waitOf(view, member))
   if (ring !== undefined && held !== undefined) waitingFor.push(...ringWaits(view.self, ring, held))
-  // What was found so far says better why a newcomer, or a change, waits.
+  // Add these generic reasons only if there is no more specific one.
   if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...newcomers(view, ring))
   if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...underWay(view.self, ring))
   return {
@@ -84,7 +96,8 @@ export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView)
     digest: held?.digest ?? null,
     settled: waitingFor.length === 0,
     waitingFor,
-    // Without a record every node counts as normal, but this one is not yet in the ring that exists.
+    // Without a record every node counts as normal, but this node has yet to join a ring that
+    // exists.
     nodes: nodesOf(view, knownRing(view, held), keyspace).map((node) =>
       ring?.awaitsRecord === true && node.hostId === view.self
         ? { ...node, state: 'joining' }
@@ -100,7 +113,7 @@ function waitOf(view: GossipView, member: MemberView): Waiting[] {
   return differs ? [{ name, hostId, for: 'the same view of the members' }] : []
 }
 
-/** Every member with its share of the ring: see `owns`. */
+/** Returns the status of every member, including its ownership fraction. */
 export function nodesOf(
   view: GossipView,
   { ring, held }: KnownRing,
@@ -163,11 +176,11 @@ function stateOf(
       kind === 'rebalance' && tokens.some(({ hostId }) => hostId === placed.hostId),
   )
   if (placed.state === 'normal' && moves) return 'moving'
-  // The ranges of a member that a recovery gave up are being copied.
+  // The ranges of a member that a recovery removed are being streamed to other nodes.
   return placed.state === 'lost' ? 'leaving' : placed.state
 }
 
-/** What is told of a member of the record that gossip has not met in this life. */
+/** The values reported for a ring member that gossip has not seen since this agent started. */
 const UNSEEN = {
   liveness: 'down',
   gone: null,
@@ -179,10 +192,13 @@ const UNSEEN = {
 } as const
 type Seen = Pick<MemberView, keyof typeof UNSEEN | (keyof Identity & keyof RecordMember)>
 
-/** The prefix of the facts that are tags: words of an operator about a node, such as its role. */
+/**
+ * The prefix of the metadata keys that hold tags: an operator's labels for a node, such as its
+ * role.
+ */
 export const TAG = 'tag.'
 
-/** The tags of a node in order of name; a value that is no UTF-8 becomes ''. */
+/** Returns the tags of a node, sorted by name. A value that is not valid UTF-8 becomes ''. */
 function tagsIn({ facts }: Pick<MemberView, 'facts'>): Readonly<Record<string, string>> {
   const tags = facts.filter(({ key }) => key.startsWith(TAG))
   const entries = tags.map(({ key, value }): [string, string] => {

@@ -1,8 +1,9 @@
 /**
- * Whether a node may stop now: what the cluster could not do until the node is back. Majorities are
- * counted in each datacenter by itself, for LOCAL_QUORUM. A suspected member counts as absent, also for a
- * while after each suspicion: one that is reached by some only would else count in a lucky moment. One that
- * refuses rows, or whose database is not up, counts for no copy, and a voter on locks that has just come back for no lock.
+ * Decides whether a node can stop safely, by finding what the cluster could not do until the node
+ * is back. Majorities are counted per datacenter, for LOCAL_QUORUM. A suspected member counts as
+ * absent, and so does one that was suspected recently; otherwise a flapping member could be counted
+ * at a lucky moment. A member that rejects writes, or whose database is not up, does not count as a
+ * replica. A lock voter that has just restarted does not count for locks.
  */
 import { at } from '../../base/assert.js'
 import { grouped } from '../../base/grouped.js'
@@ -39,26 +40,31 @@ export interface Objection {
   readonly what: string
 }
 
-/** How many nodes a ring can lose, and which ones it cannot. */
+/** How many node failures a ring tolerates, and which nodes it cannot lose. */
 export interface Reserve {
-  /** How many more nodes may fail, whichever they are, until a majority is lost. */
+  /** How many more nodes, whichever they are, may fail without the loss of a majority. */
   readonly mayFail: number
-  /** Nodes that may not stop, each with the reasons; at most those that the record names. */
+  /**
+   * The nodes that must not stop, each with the reasons; bounded by the nodes of the ring record.
+   */
   readonly needed: ReadonlyMap<HostId, readonly Objection[]>
 }
 
-/** What the asked agent has seen of the members in the last minutes. */
+/** What the responding agent has observed about the members in the last few minutes. */
 export interface Lately {
   readonly now: number
   readonly evidence: (hostId: HostId) => readonly Evidence[]
-  /** That of the asked agent, which the others are taken to share. */
+  /** The responding agent's lock TTL, which the other agents are assumed to share. */
   readonly lockTtl: Millis
 }
 
-/** After its last suspicion a member counts as absent for so long: several rounds in which it may be suspected again. */
+/**
+ * A member counts as absent for this long after its last suspicion, which covers several rounds in
+ * which it could be suspected again.
+ */
 const STEADY: Millis = 15_000
 
-/** Why the asked node should not stop now; empty: it may. */
+/** Returns the reasons why this node should not stop now. Empty if it is safe to stop. */
 export function objectionsTo(
   view: GossipView,
   ring: RingView,
@@ -105,7 +111,10 @@ export function reserveOf(
   return { mayFail: Math.max(0, mayFail), needed }
 }
 
-/** Services that are not up beside agents that keep no rows themselves: there the ring is that of what runs beside them. */
+/**
+ * Returns the services that are not up on agents without the built-in store. On such agents, the
+ * ring's data is held by those services.
+ */
 function ailingIn(view: GossipView): readonly ServiceInstance[] {
   const kept = keptIn(view)
   return servicesIn(view).filter(
@@ -124,7 +133,10 @@ function founding({ pledged }: RingView): Objection[] {
   return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
 }
 
-/** Ranges that would have no majority without one of their replicas, in each datacenter by itself. @param ailments why some are away that seem to be there */
+/**
+ * Finds the ranges that would lose their majority without one of their replicas, per datacenter.
+ * @param ailments explains why some nodes that are up do not count
+ */
 function rows(
   record: RingRecord,
   { name, replication }: RecordKeyspace,
@@ -138,7 +150,7 @@ function rows(
   const group: number[] = []
   let mayFail = Infinity
   placement.quotas.forEach(({ dc }, quota) => {
-    /** For each member, the ranges that would have no majority without it. */
+    /** For each member, the number of ranges that would have no majority without it. */
     const short = new Uint32Array(members.length)
     for (let i = 0; i < size; i++) {
       group.length = placement.groupInto(group, i, quota)
@@ -159,7 +171,7 @@ function rows(
   return { mayFail, needed }
 }
 
-/** @param able who is there and votes */
+/** @param able the members that are up and voting */
 function votes(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
   const voters = votersOf(record).map(({ hostId }) => hostId)
   const needed = majority(voters.length)
@@ -169,7 +181,8 @@ function votes(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
   })
   const reserve = committee(record, voters, able, says)
   if (reserve.mayFail >= 0 || record.members.length < 2) return reserve
-  // A node that starts serves no rows before a majority of the voters has told it whether its disk is its last.
+  // A restarted node serves no rows until a majority of the voters has confirmed that its disk is
+  // not stale.
   const frozen: Objection = {
     code: 'ring.frozen',
     what: 'the ring has no quorum, and a restarted node serves no rows until the quorum is restored',
@@ -178,9 +191,10 @@ function votes(record: RingRecord, able: ReadonlySet<HostId>): Reserve {
 }
 
 /**
- * The voters on locks keep the texts of Patroni too.
+ * The lock voters also store Patroni's keys.
  *
- * @param voters the present ones, or the former ones: new voters grant nothing before they have copied from most of these
+ * @param voters the current lock voters, or the previous ones: new voters grant nothing until they
+ *   have the state from a majority of those
  */
 function locks(
   record: RingRecord,
@@ -191,11 +205,15 @@ function locks(
     code: 'locks.frozen',
     what: `no lock could be granted: ${left} of ${voters.length} lock voters left, ${majority(voters.length)} needed`,
   })
-  // `mayFail` is about ranges and the ring alone, which can seat others by removing those that have failed.
+  // `mayFail` covers only ranges and the ring, which can install new lock voters by removing the
+  // failed ones.
   return { ...committee(record, voters, able, says), mayFail: Infinity }
 }
 
-/** Those without whom too few of the voters are left. In a ring of one node nobody is there who could miss its vote. */
+/**
+ * Finds the voters without which there would be no majority. A single-node ring is exempt, because
+ * no other node depends on its vote.
+ */
 function committee(
   { members }: RingRecord,
   voters: readonly HostId[],
@@ -213,8 +231,8 @@ function committee(
 }
 
 /**
- * Nodes with the only instance of a service that is up, though there are more: one that runs nowhere else is meant to stop
- * with its node.
+ * Finds nodes that run the only healthy instance of a service that has several. A service that runs
+ * nowhere else is expected to stop with its node.
  */
 function services(record: RingRecord, view: GossipView, there: ReadonlySet<HostId>): Reserve {
   const needed = new Map<HostId, Objection[]>()
@@ -235,7 +253,10 @@ function services(record: RingRecord, view: GossipView, there: ReadonlySet<HostI
   return { mayFail: Infinity, needed }
 }
 
-/** Nodes that a movement needs. Meanwhile requests need a majority of the new replicas too. */
+/**
+ * Finds the nodes that a range movement needs. While it runs, requests also need a majority of the
+ * new replicas.
+ */
 function moving(record: RingRecord, there: ReadonlySet<HostId>): Reserve {
   const needed = new Map<HostId, Objection[]>()
   let mayFail = Infinity

@@ -1,4 +1,7 @@
-/** Nodes that are seen and are no members of this ring: of another one, not joined yet, or gone for good. */
+/**
+ * Findings about nodes that are visible but are not members of this ring: they belong to another
+ * ring, have not joined yet, or were permanently removed.
+ */
 import type { Address } from '../../base/machine.js'
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, setting } from '../../base/message.js'
@@ -22,7 +25,7 @@ export function ringForeign(
     const place = members.find(({ hostId }) => hostId === from)?.address ?? from
     return members.some(({ address, liveness }) => address === place && liveness === 'up')
   }
-  // Gossip takes no name from a node of another ring.
+  // Gossip does not accept the name of a node from another ring, so try the ring record first.
   const nameOf = (hostId: HostId): string =>
     (memberOf(record, hostId) ?? bannedIn(record, hostId))?.name ??
     members.find((member) => member.hostId === hostId)?.name ??
@@ -33,14 +36,14 @@ export function ringForeign(
       const from = members.find((member) => member.hostId === hostId)?.address ?? node
       return { hostId, node, isAddressOnly: false, id: clusterId, from }
     }),
-    // Where an agent of this ring is heard now, the other one has ended.
+    // If an agent of this ring is now up at that address, the foreign agent has stopped.
     ...ring.foreigners
       .filter(({ from }) => !isHeard(from))
       .map(({ id, from }) => {
         // A member may have been started with the data directory of another cluster.
         const at = members.find(({ address }) => address === from)
         const held = at ?? record.members.find(({ address }) => address === from)
-        // What gossip has not met is known by its host id, or by its address alone.
+        // A node that gossip has not seen is known only by its host ID or its address.
         const hostId = held?.hostId ?? from
         const node = nameOf(hostId)
         return { hostId, node, isAddressOnly: at !== undefined, id, from }
@@ -60,14 +63,18 @@ export function ringForeign(
   })
 }
 
-/** The only member of a ring that never had another one: its host may have lost its data directory, and still have --new. */
+/**
+ * Returns the only member of a ring that never had another one. Its host may have lost its data
+ * directory and restarted with --new still set.
+ */
 export function loneFounder({ members, banned }: RingRecord): RecordMember | undefined {
   return members.length === 1 && banned.length === 0 ? members[0] : undefined
 }
 
 /**
- * Others call a lone founder with another key: as members of the ring to which its host belongs, or as newcomers with
- * the wrong key.
+ * Refines a `key.unknown` finding on a node that bootstrapped a ring alone. The peers with another
+ * key are either members of the ring that this host really belongs to, or joining nodes with the
+ * wrong key.
  */
 export function keyedApart(record: RingRecord, told: Finding<string>): Finding<string> {
   const alone = loneFounder(record)
@@ -86,7 +93,10 @@ function listing(from: Address): AdvisedStep {
   return { do: 'run', argv: ['murmur', 'status'], on: from }
 }
 
-/** Only the other ring knows whether this host belongs there: nothing is stopped before that is seen. */
+/**
+ * Only the other ring knows whether this host belongs to it, so the operator checks there before
+ * stopping anything.
+ */
 function backToFormer({ name }: RecordMember, from: Address): AdvisedStep[] {
   const restart = msg`Then start it with its original data directory and without ${setting('new')}.
     Keep the current directory until you have verified your data`
@@ -98,7 +108,10 @@ function backToFormer({ name }: RecordMember, from: Address): AdvisedStep[] {
   ]
 }
 
-/** After a recovery both sides see each other, and only the one that went on knows who was given up. */
+/**
+ * After a recovery both sides see each other, and only the side that continued knows which members
+ * were removed.
+ */
 function apart(
   record: RingRecord,
   hostId: HostId,

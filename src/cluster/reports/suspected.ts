@@ -1,7 +1,8 @@
 /**
- * Members that are suspected again and again and refute it each time: their own messages arrive, but those
- * to them do not, or too late. The finding names a cause only on evidence: a TCP connection to the address
- * that the member advertises failed, or the member reports itself that it stood still.
+ * Findings about flapping members, which are suspected repeatedly and refute it each time: their
+ * own messages arrive, but messages to them are lost or late. A cause is named only with evidence:
+ * a TCP connection to the member's advertised address failed, or the member itself reports process
+ * pauses.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -9,22 +10,25 @@ import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
 import { findingsIn } from './findings-fact.js'
 
-/** The time in which refutations are counted: five minutes, as the sentence says. */
+/** Refutations are counted over five minutes, as the text of the finding states. */
 const LATELY: Millis = 300_000
-/** Fewest refutations that are reported: one or two come from a busy moment or a lost packet. */
+/** One or two refutations can come from a busy moment or a lost packet, and are not reported. */
 const REFUTATIONS = 3
 
-/** What became of a TCP connection to the address that a member advertises. */
+/** The result of a test TCP connection to a member's advertised address. */
 export type Knock = 'open' | 'refused' | 'silent'
 
 export interface Acquaintance {
   evidence(hostId: HostId): readonly Evidence[]
-  /** undefined where none was tried lately. */
+  /** Returns undefined if no connection was tried recently. */
   knock(hostId: HostId): Knock | undefined
 }
 
 // ANCHOR: text
-/** @param now epoch milliseconds; undefined where nothing is to be said, or the member says it itself */
+/**
+ * @param now epoch milliseconds
+ * @returns undefined if the member is not flapping, or already reports its own pauses
+ */
 export function suspectedFinding(
   member: MemberView,
   known: Acquaintance,
@@ -43,7 +47,7 @@ export function suspectedFinding(
 }
 // ANCHOR_END: text
 
-/** Refutations within LATELY; 0 where they are fewer than REFUTATIONS. */
+/** Counts the refutations within `LATELY`. Returns 0 if there are fewer than `REFUTATIONS`. */
 export function refutationsOf(evidence: readonly Evidence[], now: number): number {
   const lately = evidence.filter(({ kind, time }) => kind === 'refuted' && now - time < LATELY)
   return lately.length < REFUTATIONS ? 0 : lately.length

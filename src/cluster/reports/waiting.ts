@@ -1,4 +1,6 @@
-/** Which nodes a pending change waits for, and why, in words that an operator can act on. */
+/**
+ * Lists the nodes that a pending change is waiting for, with reasons that an operator can act on.
+ */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { sayChange } from '../intent.js'
@@ -11,11 +13,14 @@ import type { RingView } from './ring-view.js'
 export interface Waiting {
   readonly name: string
   readonly hostId: HostId
-  /** What the node has to do, such as `epoch 7` or `its tokens`. */
+  /** What is expected from the node, such as `epoch 7` or `its tokens`. */
   readonly for: string
 }
 
-/** Members that are behind, a majority that is missing, and what holds intents and movements. */
+/**
+ * Lists members with an outdated record, a missing quorum, and whatever blocks change requests and
+ * range movements.
+ */
 export function ringWaits(
   self: HostId,
   ring: RingView,
@@ -40,8 +45,9 @@ export function ringWaits(
 }
 
 /**
- * Agents that run and do not have their place in the ring yet. No change stands for a newcomer before it has asked; who
- * took that for the end would take the next host's disk too early.
+ * Lists running agents that have not joined the ring yet. No change is pending for such an agent
+ * until it has made its request, and an operator who took that for convergence would replace the
+ * next host's disk too early.
  */
 export function newcomers({ self, members }: GossipView, ring: RingView): Waiting[] {
   const record = ring.current?.record
@@ -57,7 +63,10 @@ export function newcomers({ self, members }: GossipView, ring: RingView): Waitin
     .map(({ name, hostId }) => ({ name, hostId, for: 'a place in the ring' }))
 }
 
-/** Changes that have not ended. Nothing holds one while the voters agree on it, or on its next stage. */
+/**
+ * Lists the changes that have not finished. A change is not blocked while the voters are deciding
+ * on it or on its next stage, so it would not be listed otherwise.
+ */
 export function underWay(self: HostId, { current, intents }: RingView): Waiting[] {
   if (current === null) return []
   const { record } = current

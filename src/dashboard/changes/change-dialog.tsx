@@ -1,4 +1,4 @@
-/** The dialog for one change: it shows what would come of the change, and then asks for it. */
+/** The dialog for one change: it previews the effect, then submits the change. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
 import type { PreviewAnswer } from '../../client/change-answers.js'
@@ -11,13 +11,16 @@ import { Preview } from './preview.js'
 
 export interface Meant {
   readonly hostId: string
-  /** null where there is no ring. */
+  /** Null if there is no ring. */
   readonly clusterId: string | null
 }
 
 interface ChangeDialogProps {
   readonly draft: Draft
-  /** The agent and the cluster that the page showed when the dialog was opened; its address may lead elsewhere now. */
+  /**
+   * The agent and cluster that the page showed when the dialog opened. The page's address may lead
+   * to another agent by now.
+   */
   readonly meant: Meant
   readonly onAsked: () => void
   readonly onClose: () => void
@@ -27,7 +30,7 @@ const GOES_ON = 'Submitted. The change continues even if you close this page.'
 const UNSURE =
   'No response from the agent. The change may have been applied; check before you retry.'
 
-/** How far the dialog is: nothing asked yet, previewed, refused, or asked for. */
+/** The dialog's progress: nothing sent yet, previewed, rejected or submitted. */
 type Stage =
   | { readonly kind: 'open' }
   | { readonly kind: 'previewed'; readonly preview: PreviewAnswer }
@@ -40,10 +43,10 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
   const [given, setGiven] = useState<DraftInput>({ values: first, isRisked: false })
   const [typed, setTyped] = useState('')
   const [stage, setStage] = useState<Stage>({ kind: 'open' })
-  /** Whether the change was sent, and the agent has not answered yet. */
+  /** Whether the change has been sent and its response is pending. */
   const [isSent, setSent] = useState(false)
   const { question, command, problem } = draft.request(given)
-  /** The number of the last request. Answers to earlier ones are ignored: their input has changed since. */
+  /** Responses to earlier requests are ignored, because the input has changed since. */
   const turn = useRef(0)
   const send = async (dry: boolean): Promise<void> => {
     const own = ++turn.current
@@ -68,9 +71,10 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
     if (!dry) setSent(false)
   }
   useEffect(() => place.current?.showModal(), [])
-  // A change with fields is previewed when its user says so, not at each letter that is typed.
+  // A change with input fields is previewed on request, not on every keystroke.
   const isPreviewedAtOnce = draft.previewed && draft.fields === undefined
-  // Before the next key, which on a busy page comes before the next frame: Enter must not find the former preview.
+  // A layout effect, because on a busy page the next key press can precede the next frame, and
+  // Enter must not act on a stale preview.
   useLayoutEffect(() => {
     turn.current++
     setStage({ kind: 'open' })
@@ -80,7 +84,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
     ? stage.kind === 'previewed' &&
       (stage.preview.verdict === 'done' || stage.preview.verdict === 'waits')
     : stage.kind !== 'asked'
-  // The key of a row may begin or end with a space.
+  // A row key may begin or end with a space, so the untrimmed input is accepted too.
   const isTyped = draft.typed === undefined || [typed, typed.trim()].includes(draft.typed)
   return (
     <dialog ref={place} class="card" onClose={onClose} aria-labelledby="change-title">
@@ -88,7 +92,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
         class="change"
         onSubmit={(event) => {
           event.preventDefault()
-          // Whoever presses Enter twice asks for the change once.
+          // Pressing Enter twice must submit the change only once.
           if (isSent || stage.kind === 'asked') return
           if (!isGood || isTyped) void send(draft.previewed && !isGood)
         }}
@@ -127,7 +131,8 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
               class="strong"
               disabled={isGood && !isTyped}
               onClick={(event) => {
-                // The second click of a double click on "Preview" would ask for the change that is only shown then.
+                // Otherwise the second click of a double click on "Preview" would submit the change
+                // unseen.
                 if (event.detail > 1) event.preventDefault()
               }}
             >
@@ -143,7 +148,7 @@ export function ChangeDialog({ draft, meant, onAsked, onClose }: ChangeDialogPro
   )
 }
 
-/** By which an agent refuses what is meant for another one, or for another cluster. */
+/** Builds the headers that make an agent reject a request intended for another agent or cluster. */
 function headersFor({ isOwn }: Draft, { hostId, clusterId }: Meant): Record<string, string> {
   return {
     ...(isOwn === true && { [MEANT_HOST]: hostId }),
@@ -154,7 +159,7 @@ function headersFor({ isOwn }: Draft, { hostId, clusterId }: Meant): Record<stri
 interface FieldsProps {
   readonly draft: Draft
   readonly given: DraftInput
-  /** While the change is under way nothing can be edited: its answer would be ignored. */
+  /** Disables editing while the change is in flight, since an edit would discard its response. */
   readonly isSent: boolean
   readonly onGiven: (given: DraftInput) => void
 }

@@ -1,4 +1,7 @@
-/** The changes that the page offers: what each asks its user, and the request that it makes of the answers. */
+/**
+ * The changes that the dashboard offers. Each draft describes the fields of its dialog and builds
+ * the API request from their values.
+ */
 import { natural } from '../../base/natural.js'
 import { shellWord } from '../../base/shell-word.js'
 import type { NodeAnswer } from '../../client/answers.js'
@@ -8,20 +11,23 @@ import type { ChangeBody } from '../../client/wishes.js'
 
 export interface Draft {
   readonly title: string
-  /** What the change does, where the agent cannot say it beforehand. */
+  /** A description of the effect, for changes that the agent cannot preview. */
   readonly says?: string
   readonly fields?: readonly DraftField[]
-  /** A risk that can be accepted, as with `--force` of the command. */
+  /** The label of a checkbox that accepts a risk, like `--force` on the command line. */
   readonly risk?: string
-  /** What the user has to type first, because something may be lost. */
+  /** Text that the user must type to confirm a destructive change. */
   readonly typed?: string
-  /** What to say once the change was asked for; by default that it goes on by itself. */
+  /**
+   * The message shown after submitting. The default says that the change continues in the
+   * background.
+   */
   readonly done?: string
   /** The role that a token needs for the change; `operate` by default. */
   readonly role?: string
-  /** Whether the change is about the asked agent, and not about its cluster. */
+  /** Whether the change applies to the agent that serves the page rather than to its cluster. */
   readonly isOwn?: true
-  /** Whether the agent can say beforehand what would come of the change. */
+  /** Whether the agent can preview the change. */
   readonly previewed: boolean
   readonly request: (given: DraftInput) => ChangeRequest
 }
@@ -30,7 +36,7 @@ export interface DraftField {
   readonly name: string
   readonly label: string
   readonly value: string
-  /** The values to choose from; any text where this is absent. */
+  /** The values to choose from. If absent, the field takes free text. */
   readonly among?: readonly string[]
   /** Whether the value may have several lines. */
   readonly isLong?: boolean
@@ -38,18 +44,21 @@ export interface DraftField {
 
 /** What the user has entered. */
 export interface DraftInput {
-  /** The values by the names of the fields. */
+  /** The field values by field name. */
   readonly values: Readonly<Record<string, string>>
   /** Whether the risk is accepted. */
   readonly isRisked: boolean
 }
 
 export interface ChangeRequest {
-  /** @param dry whether the agent is only to say what would come of the change */
+  /**
+   * Builds the HTTP request.
+   * @param dry whether to request only a preview
+   */
   readonly question: (dry: boolean) => ApiQuestion
-  /** The command line that does the same. */
+  /** The equivalent command line. */
   readonly command: string
-  /** Why nothing can be asked with this input. */
+  /** A validation error, if the input is invalid. */
   readonly problem?: string
 }
 
@@ -60,18 +69,21 @@ function changing(body: ChangeBody, command: string): ChangeRequest {
   return { question, command }
 }
 
-/** The command line of `murmur` with these words, without empty ones. */
+/** Builds a `murmur` command line, skipping empty arguments. */
 function lineOf(...words: readonly string[]): string {
   return ['murmur', ...words.filter((word) => word !== '').map(shellWord)].join(' ')
 }
 
-/** A command line that ends with texts of the user: after `--` where one begins like a flag. */
+/**
+ * Builds a command line that ends with user-supplied text, inserting `--` if any of it looks like a
+ * flag.
+ */
 export function lineWith(command: string, ...texts: readonly string[]): string {
   const end = texts.some((text) => text.startsWith('-')) ? ' --' : ''
   return [`murmur ${command}${end}`, ...texts.map(shellWord)].join(' ')
 }
 
-/** The agent is given the host id, because two nodes may share a name. */
+/** The request uses the host ID, because two nodes may share a name. */
 export function decommission(node: Named): Draft {
   const { hostId, name } = node
   return {
@@ -89,16 +101,19 @@ export function decommission(node: Named): Draft {
 interface Named {
   readonly hostId: string
   readonly name: string
-  /** Whether another node has the same name, such as the one that it was before it lost its disk. */
+  /**
+   * Whether another node has the same name, for example this node's former identity before it lost
+   * its disk.
+   */
   readonly isNamesake?: boolean
 }
 
-/** A node as a command names it. */
+/** Returns the node's name, or its host ID if the name is ambiguous. */
 function called({ hostId, name, isNamesake }: Named): string {
   return isNamesake === true ? hostId : name
 }
 
-/** Never accepts the loss of rows: that takes `murmur remove --accept-data-loss`. */
+/** Never accepts data loss; that requires `murmur remove --accept-data-loss`. */
 export function remove(nodes: readonly Named[]): Draft {
   const names = nodes.map(({ name }) => name)
   return {
@@ -113,7 +128,7 @@ export function remove(nodes: readonly Named[]): Draft {
   }
 }
 
-/** @param others the names of nodes that can take its place: they are up, and no members yet */
+/** @param others the names of possible replacements: nodes that are up and not yet ring members */
 export function replace(node: Named, others: readonly string[]): Draft {
   const { hostId, name } = node
   const by = { name: 'by', label: 'Replacement', value: others[0] ?? '', among: others }
@@ -190,7 +205,7 @@ export function drop(name: string): Draft {
 export function configure(name: string, value: string): Draft {
   return {
     title: `Set ${name}`,
-    // A field of one line would drop the line ends.
+    // A single-line field would drop the line breaks.
     fields: [
       { name: 'value', label: 'Value (empty resets it)', value, isLong: value.includes('\n') },
     ],
@@ -225,7 +240,10 @@ export function stop(how: 'drain' | 'leave', name: string): Draft {
   }
 }
 
-/** Has the copies of a keyspace compared before their turn. @param name '' for all keyspaces */
+/**
+ * Starts a repair ahead of schedule.
+ * @param name the keyspace, or '' for all
+ */
 export function compare(name: string): Draft {
   return {
     title: name === '' ? 'Repair all keyspaces' : `Repair ${name}`,
@@ -238,7 +256,10 @@ export function compare(name: string): Draft {
   }
 }
 
-/** A change that needs no input. @param words those of its command */
+/**
+ * Creates a draft without input fields.
+ * @param words the arguments of the equivalent command
+ */
 function plain(
   title: string,
   body: ChangeBody,
@@ -249,9 +270,12 @@ function plain(
   return { title, previewed, request: () => wish }
 }
 
-/** What `--replication` would say. @param replication `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}` */
+/**
+ * Converts a replication description to the form of `--replication`.
+ * @param replication `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}`
+ */
 export function copiesOf(replication: string): string {
   const [, kind = '', inner = ''] = /^(\w+) \{(.*)\}$/.exec(replication) ?? []
-  // The name of a datacenter may have spaces.
+  // Remove only the spaces after commas, since a datacenter name may contain spaces.
   return kind === 'SimpleStrategy' ? `simple:${inner}` : inner.replaceAll(', ', ',')
 }

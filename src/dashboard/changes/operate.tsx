@@ -1,6 +1,6 @@
 /**
- * The buttons for changes, each of which opens the dialog of its change. A user whose token does not have
- * the role for a change does not see its button.
+ * Buttons that open the dialog of a change. A button is hidden if the user's API token lacks the
+ * required role.
  */
 import { createContext, type ComponentChildren } from 'preact'
 import { useContext, useState } from 'preact/hooks'
@@ -13,7 +13,7 @@ interface Opened {
 }
 
 interface Operating {
-  /** The roles of the token of this page. */
+  /** The roles of the page's API token. */
   readonly roles: readonly string[]
   /** Opens the dialog of a change. */
   readonly open: (draft: Draft) => void
@@ -22,15 +22,18 @@ interface Operating {
 const Operator = createContext<Operating>({ roles: [], open: () => undefined })
 
 interface OperateProps {
-  /** Who answers the page now. */
+  /** The agent and cluster that currently serve the page. */
   readonly self: Meant
   readonly roles: readonly string[]
-  /** Called once any change was asked for. */
+  /** Called after any change has been submitted. */
   readonly onAsked: () => void
   readonly children: ComponentChildren
 }
 
-/** Gives the buttons inside it the roles of the user, and shows the dialog of the one that was pressed. */
+/**
+ * Provides the user's roles to the buttons inside it, and renders the dialog of the button that was
+ * pressed.
+ */
 export function Operate({ self, roles, onAsked, children }: OperateProps) {
   const [opened, open] = useState<Opened | undefined>(undefined)
   return (
@@ -55,7 +58,7 @@ export function useRole(role: string): boolean {
 
 interface ChangeButtonProps {
   readonly draft: Draft
-  /** The title of the draft when absent. */
+  /** The label. The default is the draft's title. */
   readonly children?: ComponentChildren
 }
 

@@ -1,10 +1,13 @@
-/** What would come of a change: whether it would be done, and how much each node would copy from others. */
+/**
+ * The preview of a change: whether it would be accepted, and how much data would be streamed
+ * between nodes.
+ */
 import type { PreviewAnswer } from '../../client/change-answers.js'
 import { loadOf, shareOf } from '../words.js'
 import { Said } from '../said.js'
 import { Table } from '../table.js'
 
-/** The largest copies that are listed; the others are counted. */
+/** Only the largest transfers are listed; the rest are counted. */
 const SHOWN = 10
 
 export function Preview({

@@ -1,4 +1,4 @@
-/** The changes of a single row that the page offers. */
+/** Drafts for writing and deleting a single row. */
 import { questionFor } from '../../client/question.js'
 import { lineWith, type Draft } from './draft.js'
 
@@ -7,7 +7,9 @@ export interface DraftedRow {
   readonly key: string
 }
 
-/** @param held the present value, null where there is no such row, undefined where nobody knows */
+/**
+ * @param held the current value: null if the row does not exist, undefined if no replica responded
+ */
 export function writeRow(row: DraftedRow, held: string | null | undefined): Draft {
   const none =
     held === null ? 'This creates a new row.' : 'No replica responded, so this may overwrite a row.'

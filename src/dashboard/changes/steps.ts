@@ -1,6 +1,6 @@
 /**
- * The first change that the steps of a finding name, where the page can ask for it. For a node that is
- * down there is none: it should be started again on its host, and a button to remove it would mislead.
+ * Maps the steps of a doctor's finding to the first change that the dashboard can submit. A down
+ * node gets none: it should be restarted on its host, and a button to remove it would mislead.
  */
 import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
 import { cancel, found, rebalance, type Draft } from './draft.js'
@@ -11,7 +11,10 @@ export function stepFor({ steps = [] }: Finding, waiting: MovesAnswer): Draft | 
   return steps.flatMap(({ argv }) => (argv ? (draftOf(argv, waiting) ?? []) : []))[0]
 }
 
-/** Whether the doctor says to forget a node. The status calls `joining` both who is outside the ring and a new member of it. */
+/**
+ * Whether the doctor suggests forgetting a node. The status cannot decide this, because it reports
+ * both non-members and new members as `joining`.
+ */
 export function mayForget(
   { hostId, name }: Readonly<Record<'hostId' | 'name', string>>,
   findings: readonly Finding[],
@@ -21,7 +24,7 @@ export function mayForget(
     .some(({ argv }) => argv?.[1] === 'forget' && (argv[2] === hostId || argv[2] === name))
 }
 
-/** The dialog for a command that the page can ask for. */
+/** Returns the draft for a suggested command, if the dashboard supports that command. */
 function draftOf([, ...words]: readonly string[], waiting: MovesAnswer): Draft | undefined {
   const [command = '', id] = words
   if (command === 'cancel') return cancelling(id, waiting)
@@ -29,7 +32,7 @@ function draftOf([, ...words]: readonly string[], waiting: MovesAnswer): Draft |
 }
 
 function cancelling(id: string | undefined, { moves, intents }: MovesAnswer): Draft | undefined {
-  // A movement that goes back cannot be cancelled again.
+  // A movement that is rolling back cannot be cancelled again.
   const all = [...moves.filter(({ stage }) => stage !== 'back'), ...intents]
   const named = all.find((each) => each.id === id)
   return named && cancel(named.id, named.what)

@@ -1,4 +1,6 @@
-/** Requests of the page to the agent that served it, with the token of the user who signed in. */
+/**
+ * Sends the dashboard's requests to the agent that served it, with the signed-in user's API token.
+ */
 import * as v from 'valibot'
 import { ClientError } from '../../client/client-error.js'
 import { jsonIn, request, type Init, type RequestOptions } from '../../client/request.js'
@@ -13,13 +15,17 @@ import type { Route } from '../../client/routes.js'
 
 /** The key of the token in the session storage, which the browser clears when the tab is closed. */
 const TOKEN = 'murmur.token'
-/** Milliseconds after which an agent counts as silent; it answers in a few. */
+/** An agent normally responds within a few milliseconds. */
 const PATIENCE = 5000
 
-/** Keeps the token for all later requests. @param token '' to forget it */
+/**
+ * Stores the token for all later requests.
+ * @param token '' to sign out
+ */
 export function setToken(token: string): void {
   if (token === '') sessionStorage.removeItem(TOKEN)
-  // With a character that no header can hold, no request would be sent, and none be refused.
+  // Replace characters that are invalid in a header. Otherwise no request would be sent, and the
+  // token would never be rejected.
   else sessionStorage.setItem(TOKEN, token.replaceAll(/[^ -~]/g, '?'))
 }
 
@@ -27,7 +33,10 @@ export function hasToken(): boolean {
   return sessionStorage.getItem(TOKEN) !== null
 }
 
-/** The checked answer to a question. @throws {ClientError} where the agent refuses, or does not answer */
+/**
+ * Calls a route and validates the response.
+ * @throws {ClientError} if the agent rejects the request or does not respond
+ */
 export async function ask<R extends Route>(
   route: R,
   given: RouteInput<R>,
@@ -35,7 +44,10 @@ export async function ask<R extends Route>(
   return v.parse(shapeOf(route), await send(questionFor(route, given)))
 }
 
-/** The answer as it came. @throws {ClientError} as `ask` */
+/**
+ * Sends a request and returns the unvalidated JSON.
+ * @throws {ClientError} like `ask`
+ */
 export async function send({
   path,
   ...question
@@ -46,24 +58,30 @@ export async function send({
   return jsonIn(response)
 }
 
-/** Milliseconds by which the clock of the agent is ahead of that of this browser. */
+/** How far the agent's clock is ahead of the browser's. */
 let ahead = 0
 
-/** Epoch milliseconds by the clock of the agent, which has made all times in its answers. */
+/**
+ * Returns the current time on the agent's clock, in epoch milliseconds. All times in responses use
+ * that clock.
+ */
 export function agentTime(): number {
   return Date.now() + ahead
 }
 
 /**
- * Corrects `ahead` no more than an answer demands, so that it does not jump with each of them.
+ * Adjusts `ahead` only as far as a response requires, so that it does not jitter.
  *
- * @param date when the agent answered, cut down to a whole second; NaN where it does not say
+ * @param date the response's Date header, which has whole seconds; NaN if it is missing
  */
 function compareClocks(sent: number, date: number): void {
   if (!Number.isNaN(date)) ahead = Math.min(Math.max(ahead, date - Date.now()), date + 1000 - sent)
 }
 
-/** One request with the token; its answer may be a stream. @throws {ClientError} as `ask` */
+/**
+ * Sends a request with the token. The response may be a stream.
+ * @throws {ClientError} like `ask`
+ */
 export function reach(path: string, question: RequestOptions): Promise<Response> {
   const token = sessionStorage.getItem(TOKEN)
   const shown = token === null ? {} : { authorization: `Bearer ${token}` }
@@ -76,12 +94,11 @@ function relative(path: string, { body, ...init }: Init): Promise<Response> {
   return fetch(path.slice(1), { ...init, ...(typeof body === 'string' && { body }) })
 }
 
-/** Whether the agent has answered, and refused. */
+/** Whether the agent responded with an error, as opposed to not responding. */
 export function isRefusal(error: unknown): error is ClientError {
   return error instanceof ClientError && error.status > 0
 }
 
-/** An error in a sentence. */
 export function sayFailure(error: unknown): string {
   return isRefusal(error) ? `${error.message} ${error.next}` : 'Cannot reach the agent.'
 }

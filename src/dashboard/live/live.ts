@@ -1,6 +1,6 @@
 /**
- * Keeps what the page knows of the cluster fresh. Events come by a stream, and each makes the page ask for
- * a new view. What no event announces is found by asking every few seconds.
+ * Keeps the dashboard's state up to date. Each streamed event triggers a refresh of the view, and
+ * polling every few seconds catches changes that emit no event.
  */
 import { EventParser } from '../../client/event-parser.js'
 import { textOf } from '../../client/open-text.js'
@@ -13,37 +13,44 @@ import { isRefusal, reach } from './api.js'
 import { fetchView, type View } from './view.js'
 
 export interface LiveState {
-  /** The last view; undefined before the first answer. */
+  /** The latest view; undefined until the first response. */
   readonly view: View | undefined
   /** The events of the agent, oldest first; see `knownWith`. */
   readonly events: readonly ToldEvent[]
-  /** Since when the agent does not answer, or not correctly, in epoch milliseconds; undefined while it does. */
+  /**
+   * Since when the agent has given no valid response, in epoch milliseconds. Undefined while it
+   * responds.
+   */
   readonly silentSince: number | undefined
-  /** Set where the agent refuses the token of this page, or wants one. */
+  /** Set if the agent rejects the page's API token or requires one. */
   readonly refusal: ClientError | undefined
 }
 
-/** Milliseconds between two views: while the cluster changes, and while it has settled. */
+/** The polling intervals while the cluster is changing and while it is stable. */
 const BUSY = 1000
 const CALM = 4000
-/** The same while nobody looks at the page, whose tab still shows the state, and while the agent wants a token. */
+/**
+ * The polling interval while the page is hidden (its tab still shows the state) or the agent
+ * requires a token.
+ */
 const HIDDEN = 30_000
-/** Milliseconds between two views that events call for, of which a hundred may come at once. */
+/** Limits the refreshes triggered by events, which can arrive a hundred at a time. */
 const APART = 200
-/** Milliseconds before a stream that broke is opened again. */
 const AGAIN = 1000
-/** Milliseconds without a word after which a stream counts as broken. The agent sends one every 15 s. */
+/**
+ * A stream counts as broken after this long without data. The agent sends a keepalive every 15 s.
+ */
 const SILENCE = 40_000
 
 export class Live {
   known: LiveState = { view: undefined, events: [], silentSince: undefined, refusal: undefined }
   private readonly changed: (known: LiveState) => void
-  /** Of the next view; 0 while none is planned. */
+  /** The timer of the next refresh; 0 if none is scheduled. */
   private timer = 0
   private looking = false
-  /** By the monotonic clock: the other one may be set back. */
+  /** On the monotonic clock, since the wall clock may be set back. */
   private lookedAt = -APART
-  /** The id of the last event. With this first value a stream begins with all events that the agent has. */
+  /** The initial value makes the stream start with all events that the agent still has. */
   private last = '0-0'
   private stream = new AbortController()
   private isResting = false
@@ -52,7 +59,7 @@ export class Live {
     this.changed = changed
   }
 
-  /** Starts asking, also after `rest` or a new token. */
+  /** Starts streaming and polling. Also called after `rest` or when the token changes. */
   resume(): void {
     this.isResting = false
     this.stream.abort()
@@ -61,14 +68,14 @@ export class Live {
     this.lookIn(0)
   }
 
-  /** Goes on with a view now and then, and without events. */
+  /** Stops the event stream and polls only rarely. */
   rest(): void {
     this.isResting = true
     this.stream.abort()
     this.lookIn(HIDDEN)
   }
 
-  /** Asks for a new view now, or as soon as APART allows. */
+  /** Refreshes the view now, or as soon as `APART` allows. */
   lookSoon(): void {
     this.lookIn(Math.max(0, this.lookedAt + APART - performance.now()))
   }
@@ -99,7 +106,7 @@ export class Live {
     const { view, silentSince, refusal } = this.known
     const busy = silentSince !== undefined || view?.status.settled !== true
     const pause = this.isResting || refusal !== undefined ? HIDDEN : busy ? BUSY : CALM
-    // What has called for a view meanwhile may be newer than this one.
+    // Keep a refresh that was scheduled meanwhile: its trigger may be newer than this view.
     if (this.timer === 0) this.lookIn(pause)
   }
 

@@ -3,9 +3,9 @@ import type { Info } from '../../client/answers.js'
 import type { NodeOfView } from './view.js'
 
 /**
- * The URL of the page of another agent; undefined where this browser cannot reach it. An API on loopback
- * can be reached only from its own host. This browser is there if its own page came over loopback, from an
- * agent on the same host.
+ * Returns the URL of another agent's dashboard, or undefined if this browser cannot reach it. An
+ * API on loopback is reachable only from its own host. The browser is on that host if it loaded
+ * this page over loopback from an agent on the same host.
  */
 export function pageOf(
   { api, address }: Pick<NodeOfView, 'api' | 'address'>,

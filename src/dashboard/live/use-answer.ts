@@ -1,4 +1,4 @@
-/** For panels that need an answer of the agent beside the view that all of them share. */
+/** A hook for panels that need API data beyond the shared view. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type * as v from 'valibot'
 import type { ClientError } from '../../client/client-error.js'
@@ -7,26 +7,26 @@ import type { Route } from '../../client/routes.js'
 import { ask, isRefusal } from './api.js'
 
 interface Told<T> {
-  /** The last answer, until there is a new one. */
+  /** The latest response, kept until a new one arrives. */
   readonly answer?: T
   readonly refusal?: ClientError
-  /** The path of the question that this answers. */
+  /** The path of the request that this result belongs to. */
   readonly path: string | undefined
 }
 
 interface Asked<T> extends Told<T> {
-  /** Whether the question has changed since, and its own answer is still to come. */
+  /** Whether the request has changed and its response is still pending. */
   readonly isLate: boolean
 }
 
-/** Milliseconds before an agent that was silent or busy is asked again. */
+/** The delay before retrying an unresponsive or overloaded agent. */
 const AGAIN = 2000
 
 /**
- * The answer to a question. An agent that does not answer now is asked again.
+ * Calls a route and returns the latest response, retrying after transient failures.
  *
- * @param given the parameters; undefined while there is nothing to ask
- * @param versions values that the answer depends on: it is asked for anew when one of them changes
+ * @param given the route's parameters; undefined to skip the request
+ * @param versions dependencies: a change in any of them triggers a new request
  */
 export function useAnswer<R extends Route>(
   route: R,
@@ -35,7 +35,7 @@ export function useAnswer<R extends Route>(
 ): Asked<v.InferOutput<AnswerShape<R>>> {
   const [told, setTold] = useState<Told<v.InferOutput<AnswerShape<R>>>>({ path: undefined })
   const path = given && questionFor(route, given).path
-  /** Asks the present question anew. */
+  /** Repeats the current request. */
   const renew = useRef<() => void>(() => undefined)
   useEffect(() => {
     if (given === undefined) return undefined
@@ -45,8 +45,8 @@ export function useAnswer<R extends Route>(
     let timer = 0
     const look = async (): Promise<void> => {
       clearTimeout(timer)
-      // An answer may take longer than the time between two views, as that about locks does while voters are silent.
-      // It is shown all the same, and asked for anew after that: else the page would show no answer at all.
+      // A response can take longer than the refresh interval, as for locks while voters are down.
+      // Let the request finish and then repeat it; discarding it would mean never showing a result.
       isOutdated = isAsking
       if (isAsking) return
       isAsking = true
@@ -55,7 +55,7 @@ export function useAnswer<R extends Route>(
         if (isWanted) setTold({ answer, path })
       } catch (error) {
         if (isWanted && isRefusal(error)) setTold({ refusal: error, path })
-        // An agent that stops, or has no room at the moment, refuses what it would answer later.
+        // An agent that is stopping or overloaded rejects requests that would succeed later.
         const passes = !isRefusal(error) || error.status === 408 || error.status >= 500
         if (isWanted && passes) timer = setTimeout(() => void look(), AGAIN)
       }

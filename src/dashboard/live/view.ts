@@ -1,4 +1,4 @@
-/** A view: everything that one agent says about its cluster at one time. */
+/** The view: a snapshot of everything that one agent reports about its cluster. */
 import type * as v from 'valibot'
 import type { Info, RepairStatusAnswer } from '../../client/answers.js'
 import type { ClusterAnswer, DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
@@ -16,11 +16,11 @@ export interface View {
   readonly cluster: ClusterAnswer
   readonly moves: MovesAnswer
   readonly repair: RepairStatusAnswer
-  /** The agent that gave this view. */
+  /** The agent that reported this view. */
   readonly self: Info
-  /** The requests that it has answered, and the bytes that it exchanges with others. */
+  /** The agent's request statistics and network traffic. */
   readonly traffic: v.InferOutput<AnswerShape<'GET /v1/traffic'>>
-  /** The owner of the token, null where none is needed, and its roles. */
+  /** The API token's owner (null if no token is required) and roles. */
   readonly access: v.InferOutput<AnswerShape<'GET /v1/access'>>
 }
 
@@ -55,8 +55,8 @@ export async function fetchView(): Promise<View> {
 }
 
 /**
- * The status, with the share of a keyspace that each node keeps. The share of its tokens would say little
- * in a cluster of several datacenters.
+ * Fetches the status with effective ownership in a keyspace. Plain token ownership means little in
+ * a cluster with several datacenters.
  */
 function statusFor(keyspace = ''): Promise<Status> {
   if (keyspace === '') return ask('GET /v1/status', {})

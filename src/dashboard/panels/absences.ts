@@ -1,19 +1,19 @@
-/** Finds in the evidence about a node when it was away, and why. */
+/** Derives a node's outages, and their causes, from the evidence about it. */
 import type { EvidenceLine } from '../../client/answers.js'
 
 export interface TimeAway {
   /** Epoch milliseconds. */
   readonly from: number
-  /** null while the node is away. */
+  /** Null while the outage lasts. */
   readonly to: number | null
   readonly why: string
 }
 
-/** An agent keeps so many lines about a node; when another comes, the first one goes. */
+/** An agent keeps only this many evidence entries per node, dropping the oldest. */
 const KEPT = 32
 const AWAY = new Set(['down', 'left', 'removed', 'replaced'])
 
-/** The absences, oldest first, as far back as the evidence goes. */
+/** Returns the outages, oldest first, as far back as the evidence goes. */
 export function absencesIn(evidence: readonly EvidenceLine[]): TimeAway[] {
   const found: TimeAway[] = []
   let open: TimeAway | undefined
@@ -28,8 +28,9 @@ export function absencesIn(evidence: readonly EvidenceLine[]): TimeAway[] {
 }
 
 /**
- * Since when a node without absences in the evidence is known to have been there, in epoch milliseconds; undefined: since
- * the first meeting. Of a node that is suspected again and again, the agent has soon forgotten when it was away.
+ * For a node with no outage in its evidence, returns since when it is known to have been up, in
+ * epoch milliseconds. Undefined means since it was first seen. Repeated suspicions quickly push
+ * older outages out of the evidence.
  */
 export function thereSince(evidence: readonly EvidenceLine[]): number | undefined {
   if (evidence.length < KEPT) return undefined

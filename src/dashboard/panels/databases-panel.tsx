@@ -1,10 +1,10 @@
-/** Which PostgreSQL takes writes, and why the one before does not. Without Patroni nothing is shown. */
+/** The current and previous primary of each PostgreSQL database. Hidden if Patroni is not used. */
 import { databaseName } from '../../client/database-answers.js'
 import { useAnswer } from '../live/use-answer.js'
 import { Table } from '../table.js'
 import { agoIn } from '../words.js'
 
-/** @param time of the last view: the databases are asked for with each view */
+/** @param time the time of the latest view; the databases are refetched with each view */
 export function DatabasesPanel({ time }: { readonly time: number }) {
   const { answer } = useAnswer('GET /v1/databases', {}, time)
   if (answer === undefined || answer.databases.length === 0) return null

@@ -94,7 +94,6 @@ function Figure({ title, value, more, tone, counts }: FigureProps) {
   )
 }
 
-/** Pixels. */
 const HEIGHT = 26
 const BAR = 1.2
 
@@ -110,7 +109,7 @@ function Bars({ counts }: { readonly counts: readonly number[] }) {
   )
 }
 
-/** The rate in the last whole slot. */
+/** Formats the rate in the last complete time slot. */
 function perSecond({ counts }: Requests, seconds: number): string {
   const rate = (counts.at(-2) ?? 0) / seconds
   return `${rate === 0 || rate >= 10 ? Math.round(rate) : rate.toFixed(1)}/s`
@@ -125,13 +124,18 @@ function millis(value: number): string {
   return value < 1000 ? `${Number(value.toPrecision(2))} ms` : `${(value / 1000).toFixed(1)} s`
 }
 
-/** Views over which a rate is taken: over two of them it would jump with every burst. */
+/**
+ * The number of views over which a rate is averaged. With only two, it would jump at every burst.
+ */
 const VIEWS = 8
 
-/** How much a total grows each second: since the agent started, as long as there is only one view. */
+/**
+ * Formats the growth of a byte counter per second. With only one view so far, it averages over the
+ * agent's uptime.
+ */
 function useRate(total: number, { time, self }: View): string {
   const { current } = useRef<{ readonly time: number; readonly total: number }[]>([])
-  // The agent was started again, and counts from 0.
+  // The agent has restarted, which resets its counters.
   if ((current.at(-1)?.total ?? 0) > total) current.length = 0
   if (current.at(-1)?.time !== time) current.push({ time, total })
   if (current.length > VIEWS) current.shift()

@@ -84,7 +84,7 @@ function FaultTolerance({ view }: { readonly view: View }) {
 }
 
 interface OtherFindingsProps extends Pick<Headline, 'findings'> {
-  /** The steps of the headline. Its consequences often have the same ones, which are not repeated. */
+  /** The headline's steps. Related findings often have the same steps, which are not repeated. */
   readonly shownSteps: readonly string[]
 }
 
@@ -113,14 +113,17 @@ interface State extends Omit<Headline, 'next'> {
   readonly tone: 'well' | 'warn' | 'bad'
 }
 
-/** The most important thing to know now, and how bad it is. */
+/** Returns the most important problem and its severity. */
 export function stateOf(known: LiveState, view: View): State {
   const headline = silence(known, view) ?? headlineOf(view.doctor, view.moves)
   const tone = headline.grave ? 'bad' : headline.code === '' ? 'well' : 'warn'
   return { ...headline, tone }
 }
 
-/** A link to the section of the runbook about a finding. It opens a new tab, so that this page stays. */
+/**
+ * A link to a finding's section of the runbook. It opens in a new tab, so that the dashboard stays
+ * open.
+ */
 function RunbookLink({ code }: { readonly code: string }) {
   return (
     <a href={`runbook#${code.replaceAll('.', '')}`} target="_blank" rel="noopener">
@@ -129,7 +132,7 @@ function RunbookLink({ code }: { readonly code: string }) {
   )
 }
 
-/** The headline while the agent does not answer: what the page shows may be outdated. */
+/** Returns the headline for an unresponsive agent, which warns that the page may be outdated. */
 function silence({ silentSince }: LiveState, { self }: View): Omit<Headline, 'next'> | undefined {
   if (silentSince === undefined) return undefined
   return {
@@ -142,7 +145,9 @@ function silence({ silentSince }: LiveState, { self }: View): Omit<Headline, 'ne
   }
 }
 
-/** Whether all nodes have the same record of the ring, and whom this agent waits for. */
+/**
+ * Describes whether all nodes have the same ring record, and which nodes this agent is waiting for.
+ */
 function agreement({ cluster, status }: View): string {
   const { epoch, agreed, versions } = cluster
   const waits = waitsOf(status.waitingFor)

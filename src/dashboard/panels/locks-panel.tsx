@@ -1,14 +1,13 @@
-/** The locks that are held: by whom, since when, and how many wait. Hidden until there is one. */
+/** The held locks with their holders, ages and waiters. Hidden until a lock is first seen. */
 import { useRef } from 'preact/hooks'
 import { useAnswer } from '../live/use-answer.js'
 import { Said } from '../said.js'
 import { agoIn } from '../words.js'
 import { Table } from '../table.js'
 
-/** Locks that are listed; `murmur locks` lists all. */
 const SHOWN = 20
 
-/** @param time of the last view: the locks are asked for with each view */
+/** @param time the time of the latest view; the locks are refetched with each view */
 export function LocksPanel({ time }: { readonly time: number }) {
   const { answer, refusal } = useAnswer('GET /v1/locks', {}, time)
   const { locks, next } = answer ?? { locks: [], next: null }

@@ -1,4 +1,7 @@
-/** The movements and intents under way: when each will be done, and what it waits for. */
+/**
+ * The range movements and pending change requests, with their estimated completion and what each is
+ * waiting for.
+ */
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
 import type { MovesAnswer } from '../../client/change-answers.js'
 import { cancel } from '../changes/draft.js'
@@ -51,12 +54,15 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
   )
 }
 
-/** Since when it stands so, where the agent knows that. */
+/** Formats when a state began. Empty if the agent did not report it. */
 function since(time: string | null | undefined): string {
   return typeof time === 'string' ? `Since ${momentOf(Date.parse(time), agentTime())}.` : ''
 }
 
-/** How much of a movement is done, 0..1. Copying counts for 90%; then all nodes have to take the new record. */
+/**
+ * Returns a movement's progress from 0 to 1. Streaming counts for 90%; the rest is for all nodes to
+ * apply the new ring record.
+ */
 function doneOf({ stage, copies }: Move): number {
   if (stage !== 'prepare') return 0.95
   const all = copies.reduce((sum, { fraction }) => sum + fraction, 0)
@@ -81,6 +87,6 @@ function sayState({ copies, waitsFor }: Move): string {
     copies.length === 0 ? '' : `${formatBytes(bytes)} streamed, ${formatBytes(left)} left. `
   const reasons = [...new Set(copies.flatMap((copy) => copy.waitsFor))]
   if (reasons.length > 0) return `${size}Waiting for ${reasons.join('; ')}.`
-  // A copy that goes on is what a movement usually waits for.
+  // Waiting for a stream that is making progress is normal, so it is not shown.
   return copies.length > 0 || waitsFor === null ? size : `Status: ${waitsFor}.`
 }

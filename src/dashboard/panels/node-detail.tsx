@@ -1,4 +1,7 @@
-/** One node: when it was away and why, whether it may stop, and the evidence in order. */
+/**
+ * The details of one node: its outages and their causes, whether it is safe to stop, and the
+ * evidence in order.
+ */
 import { absencesIn, thereSince, type TimeAway } from './absences.js'
 import type { EvidenceLine } from '../../client/answers.js'
 import { describeSuspicion, phiText } from '../../cli/layout/phi.js'
@@ -16,7 +19,7 @@ interface NodeDetailProps {
   readonly view: View
 }
 
-/** The last absences, which have a sentence each; the evidence below has all. */
+/** Only the latest outages get a sentence; the evidence list covers all. */
 const TOLD = 5
 
 export function NodeDetail({ node, view }: NodeDetailProps) {
@@ -59,7 +62,10 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
   )
 }
 
-/** The changes that make sense for a node in its present state. Only the agent of this page can be stopped. */
+/**
+ * Returns the changes that apply to a node in its current state. Only the agent that serves the
+ * page can be stopped.
+ */
 function changesOf(shown: NodeOfView, { status, self, cluster, doctor }: View): Draft[] {
   const { hostId, name, liveness, state } = shown
   const alike = status.nodes.filter((each) => each.name === name && each.state !== 'left')

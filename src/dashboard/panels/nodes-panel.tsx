@@ -1,4 +1,7 @@
-/** All nodes by datacenter and rack: the state of each and since when, its data, and whether it may stop. */
+/**
+ * The node table, grouped by datacenter and rack: each node's state and its duration, its data, and
+ * whether it is safe to stop.
+ */
 import { useState } from 'preact/hooks'
 import { describeBuild, lasting, loadOf, shareOf } from '../words.js'
 import { storesData, type NodeOfView, type View } from '../live/view.js'
@@ -12,7 +15,10 @@ interface NodesPanelProps {
   readonly onChoose: (hostId: string) => void
 }
 
-/** With more nodes than this a rack is one line. Below it are only nodes with a problem, until it is opened. */
+/**
+ * With more nodes than this, each rack collapses to one row and lists only its nodes with problems
+ * until it is expanded.
+ */
 const MANY = 60
 
 /** Phones hide the columns of class `wide`; the details of a node repeat their content. */
@@ -35,7 +41,7 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
   const racks = racksOf(view.status.nodes)
   const needed = new Set(view.doctor.needed.map(({ hostId }) => hostId))
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
-  // With fewer nodes there is no field in which to take it back.
+  // With fewer nodes the search field is hidden, so a leftover query could not be cleared.
   const sought = count > MANY ? typed : ''
   return (
     <section aria-labelledby="nodes-title" class="card">
@@ -66,9 +72,9 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
 
 interface RackRowsProps extends NodesPanelProps {
   readonly rack: Rack<NodeOfView>
-  /** Host ids of nodes that may not stop now. */
+  /** The host IDs of the nodes that are not safe to stop. */
   readonly needed: ReadonlySet<string>
-  /** A part of the names or addresses of nodes that are to be shown; '' where none is sought. */
+  /** Filters nodes by part of a name or the start of an address; '' for no filter. */
   readonly sought: string
   readonly isNamed: boolean
   readonly isLong: boolean
@@ -136,7 +142,7 @@ function RackSummary({ rack, view, needed, isOpen, onToggle }: RackSummaryProps)
   )
 }
 
-/** The sum of the values that are known; null where none is. */
+/** Sums the non-null values. Returns null if there are none. */
 function sum(all: readonly (number | null)[]): number | null {
   const known = all.filter((each) => each !== null)
   return known.length === 0 ? null : known.reduce((a, b) => a + b, 0)

@@ -1,13 +1,12 @@
-/** What runs beside the agents, the ones that are not up first. Without services nothing is shown. */
+/** The service instances, unhealthy ones first. Hidden if there are none. */
 import { natural } from '../../base/natural.js'
 import { useAnswer } from '../live/use-answer.js'
 import { Table } from '../table.js'
 
-/** Instances that are listed; `murmur services` lists all. */
 const SHOWN = 20
 const LOOKS = { up: '', starting: 'soft', draining: 'soft', failing: 'warn', down: 'warn' }
 
-/** @param time of the last view: the services are asked for with each view */
+/** @param time the time of the latest view; the services are refetched with each view */
 export function ServicesPanel({ time }: { readonly time: number }) {
   const { answer } = useAnswer('GET /v1/services', {}, time)
   if (answer === undefined || answer.services.length === 0) return null
@@ -19,7 +18,7 @@ export function ServicesPanel({ time }: { readonly time: number }) {
   )
   const up = all.filter(({ state }) => state === 'up')
   const living = new Set(up.map(({ name }) => name))
-  /** Red only where no instance is left: all else can wait for the morning. */
+  /** Use red only if the service has no healthy instance left; anything else is not urgent. */
   const lookOf = (name: string, state: keyof typeof LOOKS): string =>
     LOOKS[state] === 'warn' && !living.has(name) ? 'grave' : LOOKS[state]
   return (

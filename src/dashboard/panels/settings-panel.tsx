@@ -1,4 +1,4 @@
-/** The settings of the cluster. They are asked for only when the panel is opened. */
+/** The cluster-wide settings. They are fetched only while the panel is open. */
 import { useState } from 'preact/hooks'
 import { configure, upgrade } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
@@ -6,7 +6,7 @@ import { useAnswer } from '../live/use-answer.js'
 import { Said } from '../said.js'
 import { Table } from '../table.js'
 
-/** @param epoch of the ring: settings change only with a new epoch */
+/** @param epoch the ring epoch; settings change only with a new epoch */
 export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
   const [isOpen, setOpen] = useState(false)
   const { answer: config } = useAnswer('GET /v1/config', isOpen ? {} : undefined, epoch)

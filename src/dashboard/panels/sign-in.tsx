@@ -1,4 +1,4 @@
-/** The page while the agent refuses to answer without a valid token. */
+/** The sign-in form, shown while the agent requires a valid API token. */
 import { useState } from 'preact/hooks'
 import type { ClientError } from '../../client/client-error.js'
 import { hasToken, setToken } from '../live/api.js'

@@ -1,4 +1,7 @@
-/** The cluster, the agent whose view this is, and a way to the pages of other agents. */
+/**
+ * The page header: the cluster, the agent whose view is shown, and links to the other agents'
+ * dashboards.
+ */
 import { natural } from '../../base/natural.js'
 import { agentTime, hasToken, setToken } from '../live/api.js'
 import type { LiveState } from '../live/live.js'
@@ -47,7 +50,7 @@ export function TopLine({ known, view, onSigned }: TopLineProps) {
           <ul class="card">
             {others.map(({ url, name, liveness }) => (
               <li key={url}>
-                {/* With the chosen node, whose state the other agent may see differently. */}
+                {/** Keeps the selected node, whose state the other agent may see differently. */}
                 <a href={url + location.hash}>{name}</a> {liveness !== 'up' && liveness}
               </li>
             ))}

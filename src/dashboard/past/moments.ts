@@ -1,33 +1,40 @@
-/** The events of an agent as a history: what happened, and how each node was seen from then on. */
+/**
+ * Turns an agent's events into a history: what happened, and the liveness of each node afterwards.
+ */
 import { eventDetails, type ToldEvent } from '../../cli/layout/event-words.js'
 import type { DrawnNode } from '../ring/seats.js'
 import { phraseOf } from './phrases.js'
 
-/** How the agent saw a node: `away` after it left or was removed, `unmet` before the agent knew it. */
+/**
+ * A node's liveness as the agent saw it: `away` after it left or was removed, `unmet` before the
+ * agent knew of it.
+ */
 export type PastLiveness = 'up' | 'suspect' | 'down' | 'away' | 'unmet'
 
-/** An event, and how the agent saw the cluster from then on. */
+/** An event, and the agent's view of the cluster after it. */
 export interface PastMoment {
-  /** That of its first event, so that a repetition does not make another moment of it. */
+  /** The ID of the entry's first event, so that it stays the same when the event repeats. */
   readonly id: string
   /** Epoch milliseconds. */
   readonly time: number
   readonly event: string
-  /** What happened, in a few words. */
+  /** A short description of the event. */
   readonly phrase: string
-  /** What else there is to know. */
+  /** The event's remaining details. */
   readonly says: string
-  /** The epoch that the agent acted on, 0 before there was a ring; null where it is still the present one. */
+  /** The ring epoch at the time: 0 before bootstrap, null if it is still the current epoch. */
   readonly epoch: number | null
-  /** By host id, for nodes that any event is about: the others have been the same all the time. */
+  /**
+   * By host ID, for the nodes that any event mentions. The liveness of the others has not changed.
+   */
   readonly livenesses: ReadonlyMap<string, PastLiveness>
-  /** How often the event came in a row. */
+  /** How many times the event occurred in a row. */
   readonly times: number
 }
 
-/** The most events that are kept: as many as an agent keeps. */
+/** Matches the number of events that an agent keeps. */
 const EVENTS = 4096
-/** The most moments that are kept, which the page can draw in an instant. Older ones are in the agent's log. */
+/** Few enough to render instantly. Older events are in the agent's log. */
 const MOST = 400
 
 const LIVENESS_AFTER: Readonly<Record<string, PastLiveness>> = {
@@ -44,16 +51,17 @@ const LIVENESS_BEFORE: Readonly<Record<string, PastLiveness>> = {
   'member.removed': 'down',
 }
 
-/** Fields of events that are for programs only. */
+/** Event fields that are useful only to programs. */
 const HIDDEN = new Set([
   ...['digest', 'clusterId', 'generation', 'cut', 'pid', 'millis', 'members', 'moves'],
-  // The phrase has these.
+  // Already part of the entry's phrase.
   ...['service', 'serviceId', 'state'],
 ])
 
 /**
- * The events that are known once others have arrived, at most as many as an agent keeps. Another agent may have come to
- * this address, such as by a new tunnel: it tells all that it knows, so what the former one saw is left out.
+ * Appends newly received events, up to the limit. If another agent now serves this address, for
+ * example through a new tunnel, it sends its full history, so the previous agent's events are
+ * dropped.
  */
 export function knownWith(
   events: readonly ToldEvent[],
@@ -63,7 +71,10 @@ export function knownWith(
   return [...(isSame ? events : []), ...news].slice(-EVENTS)
 }
 
-/** The moments of events, oldest first. @param events oldest first */
+/**
+ * Builds the history, oldest first.
+ * @param events oldest first
+ */
 export function momentsIn(events: readonly ToldEvent[]): PastMoment[] {
   const moments: PastMoment[] = []
   let livenesses = before(events)
@@ -73,7 +84,7 @@ export function momentsIn(events: readonly ToldEvent[]): PastMoment[] {
   for (const [i, event] of events.entries()) {
     const liveness = LIVENESS_AFTER[event.event]
     if (liveness !== undefined) {
-      // Only moments that are kept need a copy of their own.
+      // Only the entries that are kept need their own copy of the map.
       if (i >= began) livenesses = new Map(livenesses)
       livenesses.set(event.hostId ?? '', liveness)
     }
@@ -101,8 +112,8 @@ export function momentsIn(events: readonly ToldEvent[]): PastMoment[] {
 }
 
 /**
- * How the agent saw each node before the first of these events. Where it says that a node came up, it did not
- * hear the node before; only one that is down is removed; after any other first event it must have been up.
+ * Infers each node's liveness before its first event: unknown to the agent if it came up, down if
+ * it was removed, and otherwise up.
  */
 function before(events: readonly ToldEvent[]): Map<string, PastLiveness> {
   const livenesses = new Map<string, PastLiveness>()
@@ -118,22 +129,22 @@ function epochOf({ event, epoch }: ToldEvent): number | undefined {
   return event === 'ring.changed' && typeof epoch === 'number' ? epoch : undefined
 }
 
-/** What people need to know of an event, with its reason in words of its own. */
+/** Formats an event's details for display, followed by its reason. */
 function details({ why, words, ...event }: ToldEvent): string {
   const told = Object.entries(event).filter(([key]) => !HIDDEN.has(key))
   const facts = eventDetails({ ...Object.fromEntries(told), time: event.time, event: event.event })
   const reasons = Array.isArray(why) ? why.join(', ') : typeof why === 'string' ? why : ''
   const place = event.event.startsWith('service.') ? facts.replace('address', 'at') : facts
-  // `murmur explain` has the phi of each accusation.
+  // Phi values are stripped; `murmur explain` shows them.
   return [place.replaceAll(/ \(phi [^)]*\)/g, ''), reasons, typeof words === 'string' ? words : '']
     .filter((part) => part !== '')
     .join(': ')
 }
 
 /**
- * The nodes of an earlier moment, as the agent saw them then.
+ * Returns the nodes as the agent saw them at a history entry.
  *
- * @param ranges of that moment, with the nodes that are their replicas
+ * @param ranges the ranges at that time, with their replica nodes
  */
 export function nodesAt(
   { livenesses }: PastMoment,
@@ -145,17 +156,17 @@ export function nodesAt(
     const seen = livenesses.get(node.hostId) ?? node.liveness
     const isAbsent = seen === 'unmet' || seen === 'away'
     if (isAbsent && !areMembers) return []
-    // The ranges of a member lack its copy, for whatever reason the agent did not hear it.
+    // An absent ring member counts as down, because its ranges lack a replica whatever the reason.
     return [{ ...node, liveness: isAbsent ? 'down' : seen, state: 'normal' } as const]
   })
 }
 
-/** Whether a node that is seen so needs attention, or has left. */
+/** Whether a node was suspected, down or gone. */
 export function isIll(liveness: PastLiveness): boolean {
   return liveness !== 'up' && liveness !== 'unmet'
 }
 
-/** A time during which a node was seen in one way. */
+/** A period during which a node had one liveness. */
 export interface PastRun {
   readonly liveness: PastLiveness
   /** Epoch milliseconds, like `to`. */
@@ -163,7 +174,7 @@ export interface PastRun {
   readonly to: number
 }
 
-/** The times during which a node was not up. */
+/** Returns the periods during which a node was not up. */
 export function runsOf(moments: readonly PastMoment[], hostId: string, now: number): PastRun[] {
   const runs: PastRun[] = []
   let before: PastLiveness = 'up'

@@ -1,6 +1,6 @@
 /**
- * What happened, on a timeline: a lane for each node that was not up, and a mark for each record of the
- * ring. Its slider goes back to an earlier moment, at which the panel of the ring then shows the ring.
+ * The event timeline: a lane for each node that was not up, and a marker for each ring change. Its
+ * slider selects an earlier time, which the ring panel then shows.
  */
 import { useState } from 'preact/hooks'
 import { natural } from '../../base/natural.js'
@@ -12,17 +12,17 @@ import { SPANS, ticksIn, timelineOf, type Timeline } from './timeline.js'
 interface PastPanelProps {
   readonly moments: readonly PastMoment[]
   readonly nodes: readonly NodeOfView[]
-  /** The moment that the page shows; undefined for the present. */
+  /** The selected history entry; undefined for the present. */
   readonly at: PastMoment | undefined
   readonly now: number
   readonly onMove: (moment: PastMoment | undefined) => void
 }
 
-/** Events that are listed, up to the chosen moment. */
+/** The number of events listed, ending at the selected one. */
 const SHOWN = 10
-/** Nodes that have a lane; the others are counted. */
+/** Nodes beyond this number are only counted. */
 const LANES = 8
-/** By how many moments each key moves the slider. */
+/** How many history entries each key moves the slider by. */
 const KEYS: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
   ArrowDown: -1,
@@ -37,7 +37,8 @@ const KEYS: Readonly<Record<string, number>> = {
 export function PastPanel({ moments, nodes, at, now, onMove }: PastPanelProps) {
   const [span, setSpan] = useState<number | undefined>(undefined)
   const last = moments.length
-  // A moment that is no longer kept was before the first one that is.
+  // A selected entry that has been dropped was older than all remaining ones, so fall back to the
+  // first.
   const found = moments.findIndex(({ id }) => id === at?.id)
   const position = at === undefined ? last : Math.max(0, found)
   const shown = moments.slice(Math.max(0, position + 1 - SHOWN), position + 1).reverse()
@@ -113,7 +114,7 @@ interface LanesProps {
   readonly nodes: readonly NodeOfView[]
   readonly line: Timeline
   readonly now: number
-  /** The time of the chosen moment. */
+  /** The selected time, in epoch milliseconds. */
   readonly at: number
 }
 

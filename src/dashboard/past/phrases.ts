@@ -1,7 +1,10 @@
-/** Events as people say them. Their codes are for logs and programs. */
+/** Readable descriptions of events. Their codes are meant for logs and programs. */
 import type { ToldEvent } from '../../cli/layout/event-words.js'
 
-/** The kinds of events that the page shows, and what it says of each. Without facts, which come by the hundred, and lists of ranges. */
+/**
+ * The kinds of events that the dashboard shows, with a description of each. Metadata updates, which
+ * arrive by the hundred, and lists of ranges are omitted.
+ */
 const PHRASES: Readonly<Record<string, (node: string, event: ToldEvent) => string>> = {
   'member.up': (node) => `${node} is up`,
   'member.suspect': (node) => `${node} is suspected`,

@@ -1,4 +1,4 @@
-/** The timeline of the past: which span of time it shows, where a time is on it, and its ticks. */
+/** The scale of the event timeline: its time span, the position of a time on it, and its ticks. */
 import { clockTime, dayAndTime } from '../../cli/layout/time.js'
 import type { PastMoment } from './moments.js'
 
@@ -16,17 +16,18 @@ export const SPANS = [
 ] as const
 
 export interface Timeline {
-  /** One of SPANS, in milliseconds. */
+  /** One of `SPANS`, in milliseconds. */
   readonly span: number
-  /** Where the line begins, in epoch milliseconds. */
+  /** The start of the timeline, in epoch milliseconds. */
   readonly from: number
-  /** Where a time is on the line, 0..1; 0 also for earlier times. */
+  /** Maps a time to a position from 0 to 1, clamping times outside the span. */
   readonly placeOf: (time: number) => number
 }
 
 /**
- * @param wanted the span that was chosen; undefined for the shortest in which a node or the ring has changed
- * @param at the chosen moment, which is always on the line
+ * @param wanted the span that the user chose; undefined for the shortest one that contains a node
+ *   or ring change
+ * @param at the selected entry, which the timeline always includes
  */
 export function timelineOf(
   moments: readonly PastMoment[],
@@ -43,7 +44,6 @@ export function timelineOf(
   return { span, from, placeOf }
 }
 
-/** The times between two ticks. */
 const STEPS = [
   ...[1, 2, 5, 10, 30].map((count) => count * SECOND),
   ...[1, 2, 5, 10, 30].map((count) => count * MINUTE),
@@ -51,7 +51,7 @@ const STEPS = [
   ...[1, 2, 7, 14, 30, 90, 365].map((count) => count * DAY),
 ]
 const MOST_TICKS = 6
-/** The parts at both ends of the line where a tick has no room. */
+/** The fractions at each end of the timeline that have no space for a tick. */
 const EDGE = { left: 0.03, right: 0.2 }
 
 export interface Tick {
@@ -59,11 +59,12 @@ export interface Tick {
   readonly says: string
 }
 
-/** The ticks, at round times in the time zone of the browser. */
+/** Returns ticks at round times in the browser's time zone. */
 export function ticksIn({ from, placeOf }: Timeline, now: number): Tick[] {
   const step = STEPS.find((each) => (now - from) / each <= MOST_TICKS) ?? now - from
   const offset = new Date(from).getTimezoneOffset() * MINUTE
-  // A clock change moves the clock by an hour: only ticks further apart than that are at other times then.
+  // Daylight saving shifts the clock by an hour, which affects only ticks that are more than an
+  // hour apart.
   const timeOf = (local: number): number => (step > HOUR ? epochOf(local) : local + offset)
   const ticks: Tick[] = []
   for (let local = Math.ceil((from - offset) / step) * step; timeOf(local) < now; local += step) {
@@ -76,7 +77,10 @@ export function ticksIn({ from, placeOf }: Timeline, now: number): Tick[] {
   return ticks
 }
 
-/** When the clock of the browser shows a time. @param local that time, as epoch milliseconds of a clock at UTC */
+/**
+ * Converts a local wall-clock time to epoch milliseconds.
+ * @param local the wall-clock time, encoded as if it were UTC
+ */
 function epochOf(local: number): number {
   const shown = new Date(local)
   const [year, month, day] = [shown.getUTCFullYear(), shown.getUTCMonth(), shown.getUTCDate()]

@@ -1,4 +1,4 @@
-/** A form that finds the replicas of a key, and shows which version of its row each of them has. */
+/** A form that looks up the replicas of a key and shows each replica's version of the row. */
 import { useEffect, useState } from 'preact/hooks'
 import type { EndpointsAnswer } from '../../client/answers.js'
 import { sayFailure } from '../live/api.js'
@@ -18,13 +18,13 @@ interface KeyFormProps {
 export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyFormProps) {
   const [key, setKey] = useState('')
   const [sought, setSought] = useState('')
-  // Asked for with each view: the key may move, and its nodes go down and come back.
+  // Refetched with each view, since the key may move and its replicas may go down or recover.
   const { answer, refusal, isLate } = useAnswer(
     'GET /v1/endpoints',
     sought === '' ? undefined : { keyspace: keyspace || 'any', key: sought },
     time,
   )
-  // Nothing in between, so that the row of one key is never shown as that of the next.
+  // Hide a stale response, so that one key's row is never shown for another key.
   const found = isLate ? undefined : answer
   useEffect(() => onFound(found), [found])
   const row = { keyspace, key: sought }

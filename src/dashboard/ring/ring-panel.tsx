@@ -1,4 +1,7 @@
-/** The picture of the ring for a keyspace, with a form for keys, and a caption for the range under the pointer. */
+/**
+ * The ring diagram for a keyspace, with a key lookup form and a caption for the range under the
+ * pointer.
+ */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { EndpointsAnswer, RangesAnswer } from '../../client/answers.js'
 import { createKeyspace, rebalance } from '../changes/draft.js'
@@ -16,15 +19,14 @@ import { spanAt, spansOf, turnOfToken, type RingArc } from './spans.js'
 
 interface RingPanelProps {
   readonly view: View
-  /** The moment to show; undefined for the present. */
+  /** The history entry to show; undefined for the present. */
   readonly past: PastMoment | undefined
   readonly chosen: string | undefined
   readonly onChoose: (hostId: string) => void
 }
 
-/** The largest width of the picture, in pixels. */
 const WIDEST = 500
-/** The smallest one, which also holds before the page is laid out. */
+/** Also used before the page has been laid out. */
 const LEAST = 240
 
 export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
@@ -43,7 +45,8 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
     status.digest,
     status.nodes.length,
   )
-  // Memoized, because the pointer renders this with each move, and a large ring has thousands of ranges.
+  // Memoized, because every pointer move renders this component, and a large ring has thousands of
+  // ranges.
   const nodes = useMemo(
     () => (past === undefined ? status.nodes : nodesAt(past, ranges, status.nodes)),
     [past, ranges, status.nodes],
@@ -86,7 +89,7 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
             .{' '}
           </strong>
         )}
-        {/* The agent may keep no record of that time, or the keyspace is younger. */}
+        {/** The agent may no longer have that ring record, or the keyspace may not have existed yet. */}
         {refusal !== undefined && past !== undefined && past.epoch !== 0
           ? sayFailure(refusal)
           : caption(view, ranges, span)}
@@ -102,7 +105,7 @@ export function RingPanel({ view, past, chosen, onChoose }: RingPanelProps) {
   )
 }
 
-/** What the picture shows, or the range under the pointer and its replicas. */
+/** Describes the range under the pointer and its replicas, or else the whole ring. */
 function caption(view: View, ranges: RangesAnswer | undefined, span?: RingArc): string {
   if (ranges === undefined) return ''
   const nameOf = (id: string): string =>
@@ -114,7 +117,7 @@ function caption(view: View, ranges: RangesAnswer | undefined, span?: RingArc): 
   return `${ranges.keyspace}: ${length} token ranges, ${ranges.replication}.`
 }
 
-/** The width of an element, for the picture inside it. */
+/** Returns a ref for an element, and that element's current width. */
 function useWidth() {
   const place = useRef<HTMLDivElement>(null)
   const [width, setWidth] = useState(320)

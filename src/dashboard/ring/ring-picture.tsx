@@ -1,7 +1,7 @@
 /**
- * The picture of the ring, two circles. The outer one has an arc for each node, as long as the share of the
- * data that it keeps. The inner one has the ranges of tokens, and marks those that lack copies. Lines lead
- * from the range under the pointer to its replicas.
+ * The ring diagram, with two circles. The outer one has an arc per node, proportional to the data
+ * that the node owns. The inner one shows the token ranges and highlights under-replicated ones.
+ * Lines connect the range under the pointer to its replicas.
  */
 import { useMemo } from 'preact/hooks'
 import { grouped } from '../../base/grouped.js'
@@ -15,28 +15,34 @@ export interface RingProps {
   readonly width: number
   readonly nodes: readonly DrawnNode[]
   readonly spans: readonly RingArc[]
-  /** The host id of the node that was chosen. */
+  /** The host ID of the selected node. */
   readonly chosen: string | undefined
-  /** The place under the pointer or of a key, as a part of a turn. */
+  /** The position of the pointer or of a looked-up key, as a fraction of a turn. */
   readonly marked: number | undefined
-  /** The range at that place. */
+  /** The range at the marked position. */
   readonly span: RingArc | undefined
   readonly onChoose: (hostId: string) => void
-  /** Told where on the inner circle the pointer is; undefined where it is elsewhere. */
+  /**
+   * Called with the pointer's position on the inner circle, or undefined if the pointer is
+   * elsewhere.
+   */
   readonly onPoint: (turn: number | undefined) => void
 }
 
-/** The widths of the outer and the inner circle, in pixels. */
 const BAND = 20
 const LINE = 8
-/** Pixels between the two circles. */
 const GAP = 12
-/** Pixels around the circles, and for each letter of the longest name. */
+/**
+ * The space around the circles: a fixed margin, plus a width for each character of the longest
+ * name.
+ */
 const MARGIN = 20
 const LETTER = 7
-/** The shortest arc, in pixels, whose node is named: names at shorter ones would overlap. */
+/** Shorter arcs get no label, because the labels would overlap. */
 const ROOM = 15
-/** Up to so many tokens there are gaps between ranges; more would fill the circle. */
+/**
+ * With more tokens than this, the separators between ranges would fill the circle and are omitted.
+ */
 const TICKS = 200
 
 export function RingPicture(props: RingProps) {
@@ -84,7 +90,7 @@ export function RingPicture(props: RingProps) {
   )
 }
 
-/** The number of nodes, in the middle. It is hidden while lines to replicas cross it. */
+/** The node count in the centre. It is hidden while lines to replicas cross it. */
 function Middle({ nodes }: Pick<RingProps, 'nodes'>) {
   const present = nodes.filter(({ state }) => state !== 'left')
   const up = present.filter(({ liveness }) => liveness === 'up').length
@@ -133,10 +139,13 @@ interface RackNamesProps {
   readonly radius: number
 }
 
-/** The most names that have room inside the circle. */
+/** The number of labels that fit inside the circle. */
 const NAMES = 6
 
-/** The names of racks beside their nodes, or of datacenters where there are too many racks; none where neither has room. */
+/**
+ * Labels the racks, or the datacenters if there are too many racks. Renders nothing if neither
+ * fits.
+ */
 function RackNames({ seats, radius }: RackNamesProps) {
   const dcs = grouped(seats, ({ node }) => node.dc)
   const racks = grouped(seats, ({ node: { dc, rack } }) =>
@@ -158,7 +167,7 @@ function RackNames({ seats, radius }: RackNamesProps) {
   )
 }
 
-/** Text inside the circle grows towards its middle. */
+/** Anchors a label so that it extends towards the centre. */
 function anchorAt(x: number, radius: number): 'start' | 'middle' | 'end' {
   if (Math.abs(x) < radius / 3) return 'middle'
   return x < 0 ? 'start' : 'end'
@@ -198,7 +207,7 @@ interface ReplicasProps {
   readonly outer: number
 }
 
-/** Lines from a range to its replicas; that to the primary is the strongest. */
+/** Lines from a range to its replicas, with the primary's line emphasized. */
 function Replicas({ span, marked, seats, inner, outer }: ReplicasProps) {
   const begin = place(marked, inner - LINE / 2)
   const turns = span.replicas.flatMap((hostId) => {
@@ -220,7 +229,7 @@ function Replicas({ span, marked, seats, inner, outer }: ReplicasProps) {
   )
 }
 
-/** The picture in words, for screen readers. */
+/** Describes the diagram for screen readers. */
 function sayRing(nodes: readonly DrawnNode[], spans: readonly RingArc[]): string {
   const there = nodes.filter(({ state }) => state !== 'left')
   const down = there.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)

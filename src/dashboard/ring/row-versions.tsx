@@ -1,4 +1,4 @@
-/** Which version of a row each replica has, with buttons to write and to delete it. */
+/** Each replica's version of a row, with buttons to write and delete the row. */
 import type { ReplicasAnswer } from '../../client/row-answers.js'
 import { sayVersion, valueOf, writtenAt } from '../../cli/layout/replicas.js'
 import { ChangeButton, useRole } from '../changes/operate.js'
@@ -14,10 +14,10 @@ interface RowVersionsProps {
   readonly time: number
 }
 
-/** Shows nothing where agents keep no rows, or where the user may not read them. */
+/** Renders nothing if the agents store no rows or the user may not read them. */
 export function RowVersions({ row, time }: RowVersionsProps) {
   const isAdmitted = useRole('rows')
-  // Asked for with each view: others write the row too, and repair makes its replicas equal.
+  // Refetched with each view, since other clients and repair may change the row.
   const { answer: found } = useAnswer(
     'GET /v1/kv/:keyspace/:key/replicas',
     isAdmitted ? { ...row } : undefined,

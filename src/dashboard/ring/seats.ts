@@ -1,18 +1,18 @@
 /**
- * Places the nodes around the ring, by datacenter and rack with gaps between them. A node takes a part of
- * the circle in proportion to the data that it keeps.
+ * Lays out the nodes around the ring diagram, grouped by datacenter and rack with gaps between
+ * groups. Each node's sector is proportional to the data that it owns.
  */
 import { natural } from '../../base/natural.js'
 import { grouped } from '../../base/grouped.js'
 import type { NodeAnswer } from '../../client/answers.js'
 
-/** A node of the picture, as it is or as it was at an earlier moment. */
+/** A node in the diagram, in its current or a past state. */
 export type DrawnNode = Pick<NodeAnswer, 'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'state'>
 
-/** The part of the circle that a node takes. */
+/** The part of the circle that a node occupies. */
 export interface Seat {
   readonly node: DrawnNode
-  /** As a part of a turn, like `to`. */
+  /** A fraction of a turn, like `to`. */
   readonly from: number
   readonly to: number
 }
@@ -24,15 +24,15 @@ export interface Rack<N extends DrawnNode = DrawnNode> {
   readonly nodes: readonly N[]
 }
 
-/** Gaps, as parts of a turn. */
+/** Gaps, as fractions of a turn. */
 const BETWEEN_DCS = 0.02
 const BETWEEN_RACKS = 0.008
-/** The most that all gaps take together: with a rack for each host they would fill the circle. */
+/** Limits the sum of all gaps, which would fill the circle if each host had its own rack. */
 const MOST_GAPS = 0.25
-/** The smallest seat, as a part of the mean one, so that a node without data can be seen. */
+/** The smallest sector relative to the mean, so that a node without data stays visible. */
 const LEAST = 0.15
 
-/** The racks, ordered by datacenter and name, without nodes that left. */
+/** Groups the nodes into racks, sorted by datacenter and name. Nodes that have left are omitted. */
 export function racksOf<N extends DrawnNode>(nodes: readonly N[]): Rack<N>[] {
   const sorted = nodes
     .filter(({ state }) => state !== 'left')
@@ -44,7 +44,7 @@ export function racksOf<N extends DrawnNode>(nodes: readonly N[]): Rack<N>[] {
   })
 }
 
-/** @param shares how much each node keeps, by host id, in any unit */
+/** @param shares each node's ownership by host ID, in any unit */
 export function seatsOf(racks: readonly Rack[], shares: ReadonlyMap<string, number>): Seat[] {
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
   const mean = [...shares.values()].reduce((a, b) => a + b, 0) / count || 1

@@ -1,11 +1,11 @@
-/** Names of nodes for the little room around the ring. */
+/** Abbreviates node names to fit around the ring diagram. */
 
-/** The most letters of a short name. */
 const MOST = 7
 
 /**
- * The short name of each name. Where one is too long, all lose the words with which every name begins or ends, such as
- * the release of a Helm chart or a domain. What is still too long loses its middle.
+ * Maps each name to its abbreviation. If any name is too long, all lose their common leading and
+ * trailing words, such as a Helm release or a domain. A name that is still too long loses its
+ * middle.
  */
 export function shortNames(names: readonly string[]): ReadonlyMap<string, string> {
   const isLong = names.some((name) => name.length > MOST)
@@ -13,7 +13,7 @@ export function shortNames(names: readonly string[]): ReadonlyMap<string, string
   return new Map(names.map((name, i) => [name, shortened(own[i] ?? name)]))
 }
 
-/** The names without the words that all of them share at either end. Each keeps at least one word. */
+/** Removes the words that all names share at either end. Each name keeps at least one word. */
 function withoutShared(names: readonly string[]): readonly string[] {
   let words = names.map((name) => name.split(/([-._])/).filter((word) => word !== ''))
   const isShared = (end: 0 | -1): boolean =>
@@ -24,7 +24,7 @@ function withoutShared(names: readonly string[]): readonly string[] {
 }
 
 function shortened(name: string): string {
-  // By characters: half of an emoji is none.
+  // Split by code points, so that an emoji is not cut in half.
   const letters = Array.from(name)
   if (letters.length <= MOST) return name
   return `${letters.slice(0, 2).join('')}…${letters.slice(3 - MOST).join('')}`

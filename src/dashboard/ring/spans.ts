@@ -1,25 +1,25 @@
-/** The ranges of tokens as parts of the inner circle, and whether each has all its copies. */
+/** The token ranges as arcs of the inner circle, with the replication state of each. */
 import type { RangesAnswer } from '../../client/answers.js'
 import type { DrawnNode } from './seats.js'
 
 export interface RingArc {
-  /** As a part of a turn, like `to`. The range that goes around the end of the ring ends above 1. */
+  /** A fraction of a turn, like `to`. The range that wraps around the ring ends above 1. */
   readonly from: number
   readonly to: number
-  /** Host ids, the primary first. */
+  /** Host IDs, primary first. */
   readonly replicas: readonly string[]
-  /** Its tokens as text. */
+  /** The start and end tokens. */
   readonly range: readonly [left: string, right: string]
-  /** `thin` where a replica is down, `lost` where a majority is. */
+  /** `thin` if a replica is down, `lost` if the live replicas are no quorum. */
   readonly state: 'whole' | 'thin' | 'lost'
 }
 
-/** Where a token is, as a part of a turn: the lowest token is at the top. */
+/** Converts a token to a fraction of a turn. The lowest token is at the top. */
 export function turnOfToken(token: string): number {
   return (Number(token) + 2 ** 63) / 2 ** 64
 }
 
-/** The spans of an answer. @param answer undefined before it came */
+/** @param answer the ranges; undefined until they have been fetched */
 export function spansOf(answer: RangesAnswer | undefined, nodes: readonly DrawnNode[]): RingArc[] {
   // Without a keyspace the replicas are hypothetical, so no range is under-replicated.
   const hasKeyspace = answer?.replicationFrom === 'record'
@@ -34,7 +34,7 @@ export function spansOf(answer: RangesAnswer | undefined, nodes: readonly DrawnN
   })
 }
 
-/** How much of the ring each node keeps, by host id. With several copies the sum is above 1. */
+/** Returns each node's fraction of the ring, by host ID. With replication the sum exceeds 1. */
 export function sharesIn(spans: readonly RingArc[]): ReadonlyMap<string, number> {
   const shares = new Map<string, number>()
   for (const { from, to, replicas } of spans)
@@ -42,12 +42,15 @@ export function sharesIn(spans: readonly RingArc[]): ReadonlyMap<string, number>
   return shares
 }
 
-/** The span at a place of the circle. @param turn a part of a turn */
+/**
+ * Returns the arc at a position on the circle.
+ * @param turn a fraction of a turn
+ */
 export function spanAt(spans: readonly RingArc[], turn: number): RingArc | undefined {
   return spans.find(({ from, to }) => (turn > from && turn <= to) || turn + 1 <= to)
 }
 
-/** Joins spans that touch, so that the picture of a large ring has few elements. */
+/** Merges adjacent arcs, so that the diagram of a large ring has few elements. */
 export function joined(spans: readonly RingArc[]): (readonly [from: number, to: number])[] {
   const runs: [number, number][] = []
   for (const { from, to } of spans) {

@@ -1,14 +1,15 @@
 /**
- * Detects that a process ended, by four signs:
+ * Detects an exited process faster than a suspicion timeout can. All four signs are required:
  *
- * 1. Its operating system closes the line that this node holds to the process (`begin`).
- * 2. It refuses two new connections, `crashWait` apart (`refused`).
- * 3. The process answers no ping meanwhile (`heard`).
- * 4. A relay or another observer finds the same (`isAgreed`).
+ * 1. The member's operating system closes this node's liveness connection to it.
+ * 2. Two new connections, `crashWait` apart, are refused.
+ * 3. The member acks no ping in between.
+ * 4. A relay or another observer also fails to reach it.
  *
- * All four are required. A stopped or busy process closes no line and refuses nothing, a firewall only
- * refuses, and behind a proxy that restarts the process still answers. If the fault is this node's own
- * network, no other observer agrees. Until all signs have come the ordinary suspicion runs.
+ * Each sign rules out a false positive. A paused or busy process neither closes nor refuses
+ * connections. A firewall only refuses new ones. A process behind a restarting proxy still acks
+ * pings. If this node's own network is at fault, no other node agrees. The normal suspicion runs
+ * until all four signs are present.
  */
 import { NEVER, type Address, type Ending, type Millis } from '../../base/machine.js'
 import type { Counters } from '../counters.js'
@@ -41,36 +42,36 @@ export interface CrashParts {
   readonly counters: Counters
 }
 
-/** Signs count as those of one crash for so long after the connection closed, or for twice `crashWait`. */
+/**
+ * Evidence expires this long after the connection closed, or after twice `crashWait` if that is
+ * longer.
+ */
 const LAPSES: Millis = 5000
 
-/** Pings to the member between the two refused connections: several, since a packet may be lost. */
+/** Pings sent between the two connection attempts. More than one, because packets can be lost. */
 const ASKED = 4
 
-/** What was seen of a member since the connection that was held to it closed. */
+/** What was observed about a member since its liveness connection closed. */
 interface Trail {
   readonly tag: Tag
-  /** When the connection closed. */
   since: Millis
-  /** When the member is to be pinged next. */
   askAt: Millis
-  /** When a connection is to be tried again. */
   knockAt: Millis
-  /** When a connection was refused first; NEVER before that. */
+  /** When the first connection attempt was refused, or NEVER if none was. */
   refusedAt: Millis
   refusedTwice: boolean
-  /** Whether this node has accused the member since the second refusal. */
+  /** Whether this node has raised its suspicion after the second refusal. */
   accused: boolean
-  /** Whether a relay said that it could not reach the member either. */
+  /** Whether a relay reported that it could not reach the member either. */
   nacked: boolean
 }
 
 export class Crashes {
-  /** Least time between the two refusals; 0 switches this detection off. */
+  /** Minimum time between the two refused connections. 0 disables crash detection. */
   private readonly wait: Millis
   private readonly lapses: Millis
   private readonly parts: CrashParts
-  /** Bounded by the members whose connection closed within `lapses`. */
+  /** Bounded by the members whose liveness connection closed within the evidence TTL. */
   private readonly trails = new Map<RowNumber, Trail>()
 
   constructor({ crashWait }: CrashSettings, parts: CrashParts) {
@@ -79,12 +80,11 @@ export class Crashes {
     this.parts = parts
   }
 
-  /** Holds lines to the members that this node observes steadily, whoever they are now. */
+  /** Keeps one liveness connection to each currently monitored peer. */
   follow(now: Millis): void {
     if (this.wait > 0) this.parts.lines.follow(this.parts.edges.subjects, now)
   }
 
-  /** A stream ended. */
   closed(peer: Address, why: Ending, now: Millis): void {
     const { lines, prober, isolation } = this.parts
     const row = lines.broken(peer, now)
@@ -99,8 +99,8 @@ export class Crashes {
   }
 
   /**
-   * A message or an answer came from the member: it lives, unless this was sent before the
-   * connection closed and arrives late.
+   * A message from the member discards the evidence against it, unless it arrives so soon after the
+   * connection closed that it may have been sent earlier.
    */
   heard(row: RowNumber, now: Millis): void {
     const trail = this.trails.size > 0 ? this.trails.get(row) : undefined
@@ -113,8 +113,8 @@ export class Crashes {
   }
 
   /**
-   * Does what is due. Then it settles, for a verdict on another member may have left only two, and
-   * with two nobody else has to agree.
+   * Sends due keepalives and checks, then re-evaluates the evidence. Another member's failure may
+   * have left only two members, in which case no corroboration is needed.
    */
   wake(now: Millis): void {
     const { lines, prober } = this.parts
@@ -126,7 +126,10 @@ export class Crashes {
     this.settle(now)
   }
 
-  /** Accuses each member that refused twice, and declares it down once somebody else agrees. */
+  /**
+   * Suspects each member that refused two connections, and marks it down once another node
+   * corroborates.
+   */
   settle(now: Millis): void {
     if (this.trails.size === 0) return
     for (const [row, trail] of this.trails) {
@@ -137,8 +140,8 @@ export class Crashes {
   }
 
   /**
-   * This process stood still: every time moves on, for the packets of that span may still wait to
-   * be read.
+   * Postpones all deadlines after a pause of this process, since packets from that period may still
+   * be unread.
    */
   shift(by: Millis): void {
     for (const trail of this.trails.values()) {
@@ -159,7 +162,7 @@ export class Crashes {
     return this.trails.size
   }
 
-  /** The connection that was held to the member closed. */
+  /** Starts collecting evidence after the member's liveness connection closed. */
   private begin(row: RowNumber, now: Millis): void {
     const { members, counters, prober } = this.parts
     if (!members.isPresent(row)) return
@@ -197,8 +200,8 @@ export class Crashes {
   }
 
   /**
-   * Accuses the member, and tells its other observers at once: their own verdict may wait for a
-   * second accuser.
+   * Suspects the member and immediately gossips to its other observers, which may be waiting for
+   * corroboration.
    */
   private accuse(row: RowNumber, trail: Trail, now: Millis): void {
     const { detector, edges, members, post } = this.parts
@@ -224,7 +227,10 @@ export class Crashes {
     return members.has(row) && members.tag(row) === tag && members.isPresent(row)
   }
 
-  /** Whether a relay or another observer agrees. With two members left there is no other. */
+  /**
+   * Whether a relay or another observer confirms the crash. Not required if only two members are
+   * left.
+   */
   private isAgreed(row: RowNumber, trail: Trail): boolean {
     const { members, suspicions } = this.parts
     const proves = ({ by, phi }: Accusation): boolean => by !== members.ownTag && phi === PHI_PROVED

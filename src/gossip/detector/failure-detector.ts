@@ -1,15 +1,16 @@
 /**
- * The suspicion of a member, and its end (SWIM section 4.2). A failed probe, or a silence that phi
- * finds improbable, makes this node suspect a member. That spreads as a rumor. The member refutes it
- * with a higher incarnation. If it does not, two last pings go out just before the time is up; if
- * neither is answered by then, the member is down.
+ * Suspicion and refutation (SWIM section 4.2). This node suspects a member after a failed probe or
+ * when phi exceeds the threshold, and gossips the suspicion. The member refutes it with a higher
+ * incarnation. Otherwise two final pings are sent just before the timeout, and the member is marked
+ * down if neither is acked.
  *
- * The time is Lifeguard's (section IV-B): it starts at a maximum and shrinks with each independent
- * accuser towards a minimum that grows with log N. It counts from the first accusation, and an accuser
- * that repeats itself neither restarts nor shortens it.
+ * The timeout follows Lifeguard (section IV-B). It starts at a maximum and shrinks with each
+ * independent confirmation, towards a minimum that grows with log N. It counts from the first
+ * suspicion; repeats from the same accuser neither restart nor shorten it.
  *
- * What others say is enough to raise a suspicion, and to end one. A verdict of others is believed only
- * after a ping of this node went unanswered, and only a member's own answer brings it back from down.
+ * Gossip alone can raise or clear a suspicion. Unlike in SWIM, it cannot mark a member down or
+ * bring it back up. For example, if B gossips that C is down, A forwards the report but marks C
+ * down only after its own ping to C fails. A marks C up again only after a response from C itself.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import { ln, log10 } from '../../base/math.js'
@@ -42,17 +43,23 @@ interface SuspicionSettings {
   readonly confirmations: number
 }
 
-/** With so many present members or fewer the longest time is at most SMALL_RANGE times the shortest. */
+/**
+ * In clusters up to this size, the maximum suspicion timeout is capped at `SMALL_RANGE` times the
+ * minimum.
+ */
 const SMALL = 4
 const SMALL_RANGE = 3
 
-/** After a stall, or an answer that did not refute, at least so long passes before a verdict. */
+/**
+ * Minimum delay before marking a suspect down after a local pause, or after an ack that did not
+ * refute the suspicion.
+ */
 const RESPITE: Millis = 1000
 
 // ANCHOR: suspicion-time
 /**
- * Milliseconds from the first accusation to the verdict.
- * @param present live and suspected members, this node included
+ * The time from the first suspicion until the member is marked down.
+ * @param present alive and suspected members, including this node
  * @param accusers independent accusers so far, at least 1
  */
 export function suspicionTime(
@@ -71,22 +78,25 @@ export function suspicionTime(
 }
 // ANCHOR_END: suspicion-time
 
-/** Further accusers that count: beside this node and the accused there are N - 2. */
+/**
+ * How many confirmations reduce the timeout to its minimum. Only N - 2 members can confirm,
+ * excluding this node and the suspect.
+ */
 export function confirmationsWanted(settings: SuspicionSettings, present: number): number {
   return Math.max(0, Math.min(settings.confirmations, present - 2))
 }
 
 interface Suspicion {
   readonly startedAt: Millis
-  /** Bounded: ACCUSERS_MAX, different ones. */
+  /** Distinct accusers; bounded by `ACCUSERS_MAX`. */
   readonly accusers: Accusation[]
-  /** Last checks sent: 0, 1 or 2. */
+  /** 0, 1 or 2. */
   checks: number
-  /** The deadline as long as no further accuser comes. */
+  /** When the suspicion times out, unless more confirmations arrive. */
   deadline: Millis
-  /** The end of the last respite, before which no deadline is set. */
+  /** The end of the latest grace period. The deadline is never set earlier than this. */
   notBefore: Millis
-  /** What is to be done next, and when. */
+  /** When the next final ping or the timeout is due. */
   due: Millis
 }
 
@@ -99,23 +109,31 @@ interface SuspicionLimits extends SuspicionSettings {
   readonly checkGap: Millis
 }
 
+/**
+ * Tracks the active suspicions with their accusers and timers, and related state of members
+ * reported down.
+ */
 export class Suspicions implements Accusers {
   private readonly settings: SuspicionLimits
   private readonly trips: Pick<RoundTrips, 'lag'>
   /** Bounded by the present members. */
   private readonly held = new Map<RowNumber, Suspicion>()
   private earliest: Millis = NEVER
-  /** Verdicts of others under verification; bounded by the present members. */
+  /**
+   * Down reports from other nodes that this node is verifying with a ping; bounded by the present
+   * members.
+   */
   readonly verifying = new Map<RowNumber, Claim>()
   /**
-   * Members held down that were pinged and have time to answer; bounded by the members that are down. Each
-   * rumor of their refutation would cost them another ping, and those that are behind with their answers
-   * would fall further behind.
+   * Down members with a revival ping in flight; bounded by the down members. Without this set,
+   * every gossiped refutation would trigger another ping and further overload a slow member.
    */
   readonly inquiring = new Set<RowNumber>()
-  /** Accusers of those held down; bounded by the members that are down. */
+  /** The accusers of each down member; bounded by the down members. */
   readonly downBy = new Map<RowNumber, readonly Accusation[]>()
-  /** Those that told this node themselves that they go down; bounded by the present members. */
+  /**
+   * Members that announced their shutdown directly to this node; bounded by the present members.
+   */
   readonly stopping = new Set<RowNumber>()
 
   constructor(settings: SuspicionLimits, trips: Pick<RoundTrips, 'lag'>) {
@@ -135,7 +153,7 @@ export class Suspicions implements Accusers {
     return this.held.get(row)?.accusers ?? this.downBy.get(row) ?? []
   }
 
-  /** A verdict of others that is passed on before it is verified. */
+  /** Returns another node's down report that is being forwarded while this node verifies it. */
   passed(row: RowNumber): Claim | undefined {
     return this.verifying.get(row)
   }
@@ -147,8 +165,8 @@ export class Suspicions implements Accusers {
   }
 
   /**
-   * Adds an accuser, or the proof of one that had none.
-   * @returns false where nothing is new: it accuses already, or ACCUSERS_MAX others do
+   * Adds an accuser, or upgrades an existing accusation to one with crash proof.
+   * @returns false if nothing changed, because the accuser is already listed or the list is full
    */
   accuse(row: RowNumber, accusation: Accusation): boolean {
     const accusers = this.held.get(row)?.accusers
@@ -165,7 +183,7 @@ export class Suspicions implements Accusers {
   }
 
   /**
-   * Sets the deadline anew, after an accuser, or a change of the cluster's size or of one's own
+   * Recomputes the deadline after a confirmation, or after a change in cluster size or local
    * health.
    */
   setDeadline(row: RowNumber, present: number, stretch: number): void {
@@ -182,8 +200,8 @@ export class Suspicions implements Accusers {
   }
 
   /**
-   * What is due: a last check, or the verdict. Each is given once; `postpone` or `end` follows a
-   * verdict.
+   * Returns the final pings and timeouts that are due, each only once. After a timeout the caller
+   * must postpone or end the suspicion.
    */
   take(now: Millis): Due[] {
     if (now < this.earliest) return []
@@ -197,8 +215,8 @@ export class Suspicions implements Accusers {
   }
 
   /**
-   * The member answered, though it did not refute: no verdict for a while, and then only after new
-   * last pings.
+   * Extends a suspicion by a grace period, for example after an ack that did not refute it. The
+   * final pings are sent again.
    */
   postpone(row: RowNumber, now: Millis, by: Millis = RESPITE): void {
     const suspicion = this.held.get(row)
@@ -213,13 +231,13 @@ export class Suspicions implements Accusers {
     this.held.delete(row)
   }
 
-  /** The member is down, and these accused it. */
+  /** Ends the suspicion of a member that was marked down, and remembers its accusers. */
   condemn(row: RowNumber, accusers: readonly Accusation[]): void {
     this.clear(row)
     this.downBy.set(row, accusers)
   }
 
-  /** The member is alive, or gone for good: nothing is held against it any more. */
+  /** Drops all suspicion state of a member that is alive or permanently gone. */
   clear(row: RowNumber): void {
     this.held.delete(row)
     this.verifying.delete(row)
@@ -228,7 +246,7 @@ export class Suspicions implements Accusers {
     this.downBy.delete(row)
   }
 
-  /** This process stood still: every suspicion lasts that much longer. */
+  /** Extends every suspicion by the length of a pause of this process. */
   shift(by: Millis): void {
     for (const [row, { startedAt, notBefore, deadline, due, ...rest }] of this.held)
       this.held.set(row, {
@@ -241,7 +259,7 @@ export class Suspicions implements Accusers {
     this.earliest += by
   }
 
-  /** After a stall: no verdict before the packets are read that came meanwhile. */
+  /** Postpones all timeouts after a local pause, so that queued packets are read first. */
   respite(now: Millis): void {
     for (const row of this.held.keys()) this.postpone(row, now)
   }
@@ -295,23 +313,28 @@ interface FailureDetectorParts {
   readonly counters: Counters
 }
 
-/** A verdict that is due while nobody answers this node is looked at again after so long. */
+/** If a suspicion times out while this node seems isolated, it is rechecked after this delay. */
 const ISOLATED_WAIT: Millis = 500
 
 /**
- * A newcomer among thousands would fill its greetings with members that everybody knows. So of those that started before it,
- * it tells only so many, which helps a small cluster to form, for so many ms. One met later is news, as when clusters merge.
+ * A node that joins a large cluster would fill its messages with members that all others already
+ * know. So during its first minute it gossips about older members only while its table is small,
+ * which helps small clusters form. Members discovered later are gossiped normally, for example when
+ * clusters merge.
  */
 const [ELDERS_TOLD, NEW_FOR] = [128, 60_000]
 
-/** Two nodes may differ by so much on the age of a tombstone: it is told in whole seconds, and messages take time. */
+/**
+ * Nodes may disagree this much on a tombstone's age, because ages are sent in whole seconds and
+ * messages take time.
+ */
 const AGES_APART: Millis = 10_000
 
 export class FailureDetector {
   private readonly settings: FailureDetectorSettings
   private readonly parts: FailureDetectorParts
   private readonly members: Members
-  /** Taken out of `parts`, as the suspicions are, because every answer asks both. */
+  /** Cached from the dependencies, like `suspicions`, because every ack uses both. */
   private readonly edges: Edges
   private readonly suspicions: Suspicions
 
@@ -323,9 +346,9 @@ export class FailureDetector {
     this.suspicions = parts.suspicions
   }
 
-  // This node finds that a member does not answer.
+  // Local detection of unresponsive members.
 
-  /** A probe got no answer by any way. */
+  /** Handles a probe that was acked neither directly nor through a relay. */
   failed(probe: Probe, now: Millis): void {
     const { health, counters, isolation } = this.parts
     counters.add('probes.failed')
@@ -341,24 +364,24 @@ export class FailureDetector {
   }
 
   /**
-   * Whether the fault may be this node's: then only a member that failed two probes in a row is
-   * accused.
+   * Whether this node's local health is degraded. If so, a member is suspected only after two
+   * consecutive failed probes.
    */
   private get isDoubtful(): boolean {
     return this.parts.health.score > 0 && this.settings.secondChance
   }
 
   /**
-   * How many relays said neither ack nor nack. Of a relay found down meanwhile no answer was to be
-   * expected.
+   * Counts the relays that sent neither ack nor nack, excluding relays that were marked down in the
+   * meantime.
    */
   private owing({ unheard }: Probe): number {
     return unheard.filter((relay) => this.members.isPresent(relay)).length
   }
 
   /**
-   * Another instance answered at the address of the member, so the member is not there, whatever
-   * the health of this node.
+   * Handles a probe that was answered by a different instance at the member's address. The member
+   * is suspected regardless of local health.
    */
   displaced(probe: Probe, now: Millis): void {
     if (!this.concerns(probe)) return
@@ -366,15 +389,16 @@ export class FailureDetector {
     this.accuse(probe.row, this.phiOf(probe, now), now)
   }
 
-  /** Whether the instance that was probed is still a present member. */
+  /** Whether the probed instance is still a present member. */
   private concerns({ row, tag }: Probe): boolean {
     return this.members.isPresent(row) && this.members.tag(row) === tag
   }
 
   /**
-   * Accuses the subjects whose silence became too improbable, though no single probe failed. Where
-   * nobody else was heard either since the heartbeat was due, this node was cut off: the silence
-   * then begins anew, or the first answer after it would accuse everybody else.
+   * Suspects monitored peers whose phi exceeds the threshold, even if no probe has failed. If no
+   * member at all has responded since the heartbeat was due, this node was isolated and the peer's
+   * silence is reset. Otherwise the first ack after the isolation would make this node suspect all
+   * other peers.
    */
   silent(now: Millis): void {
     if (!this.settings.phiAccuses) return
@@ -399,13 +423,15 @@ export class FailureDetector {
     return this.suspicions.accusers(row).some(({ by }) => by === own)
   }
 
-  /** How improbable the silence is: by the edge where there is one, and by the round trips. */
+  /**
+   * The higher of the heartbeat phi (for monitored peers) and the phi based on round-trip times.
+   */
   private phiOf(probe: Probe, now: Millis): number {
     const edge = this.edges.of(probe.row)?.phi(now) ?? 0
     return Math.max(edge, this.parts.trips.phi(probe.row, now - probe.startedAt))
   }
 
-  // The suspicion, and its end.
+  // Starts a suspicion with this node as the accuser, or confirms an existing one.
 
   accuse(row: RowNumber, phi: number, now: Millis): void {
     const by = { by: this.members.ownTag, phi }
@@ -413,7 +439,7 @@ export class FailureDetector {
     else this.begin(row, this.members.incarnation(row), by, now)
   }
 
-  /** Begins a suspicion. A verdict of others that is being verified goes on being verified. */
+  /** Starts a suspicion. Any verification of another node's down report continues. */
   private begin(row: RowNumber, incarnation: Incarnation, by: Accusation, now: Millis): void {
     this.suspicions.start(row, now)
     this.suspicions.accuse(row, by)
@@ -422,7 +448,7 @@ export class FailureDetector {
     this.setDeadline(row)
   }
 
-  /** Each further accuser shortens the time that is left (Lifeguard section IV-B). */
+  /** Each additional accuser shortens the remaining timeout (Lifeguard section IV-B). */
   private confirm(row: RowNumber, accusers: readonly Accusation[], now: Millis): void {
     for (const accusation of accusers) {
       if (!this.suspicions.accuse(row, accusation)) continue
@@ -436,13 +462,13 @@ export class FailureDetector {
     this.suspicions.setDeadline(row, present, this.parts.health.suspicionStretch(present))
   }
 
-  /** This node's health or the cluster's size changed: deadlines follow. */
+  /** Recomputes all suspicion deadlines after a change in local health or cluster size. */
   setDeadlines(): void {
     const { present } = this.members
     this.suspicions.setDeadlines(present, this.parts.health.suspicionStretch(present))
   }
 
-  /** Suspicions whose last checks or verdicts are due. */
+  /** Sends the final pings and handles the suspicion timeouts that are due. */
   wake(now: Millis): void {
     for (const { row, act } of this.suspicions.take(now)) {
       if (act === 'check') {
@@ -463,7 +489,7 @@ export class FailureDetector {
     this.down(row, incarnation, suspicions.accusers(row), now, detail)
   }
 
-  /** Over this span somebody would have answered, were we not alone. */
+  /** The period within which some member would have responded unless this node is isolated. */
   private silenceSpan(): Millis {
     return 2 * this.settings.probePeriod * this.parts.health.stretch
   }
@@ -482,16 +508,21 @@ export class FailureDetector {
     this.setDeadlines()
   }
 
-  // The member shows that it lives.
+  // Direct evidence that a member is alive.
 
-  /** The member answered one of our pings: it lives, whatever was said. */
+  /**
+   * Handles an ack to one of this node's pings, which overrides gossip about the member's failure.
+   */
   answered(row: RowNumber, now: Millis): void {
     this.edges.of(row)?.touch(now)
     this.suspicions.verifying.delete(row)
     if (this.settings.lifeProof) this.suspicions.postpone(row, now)
   }
 
-  /** A message came from the member itself. */
+  /**
+   * Handles the incarnation in a message from the member itself. A higher one can refute a
+   * suspicion or bring the member back up.
+   */
   heardFrom(row: RowNumber, incarnation: Incarnation, now: Millis): void {
     if (incarnation <= this.members.incarnation(row)) return
     const state = this.members.state(row)
@@ -508,9 +539,9 @@ export class FailureDetector {
     this.parts.roster.revive(row, incarnation, now, detail)
   }
 
-  // What others say of it.
+  // Gossip about other members.
 
-  /** What others say of an instance that is known here. */
+  /** Handles a gossiped state of a member. Updates about unknown instances are ignored. */
   hear(claim: Claim, now: Millis): void {
     const row = this.members.rowOfTag(claim.about)
     if (row === NO_ROW || row === SELF) return this.parts.counters.add('rumors.unknown')
@@ -546,8 +577,8 @@ export class FailureDetector {
   }
 
   /**
-   * Others say that the member refuted. That ends a suspicion; a member held down has to answer
-   * this node itself.
+   * A gossiped refutation clears a suspicion. A member that is marked down must respond to this
+   * node directly.
    */
   private hearRefutation(row: RowNumber, incarnation: Incarnation, now: Millis): void {
     if (this.isDown(row)) return this.inquire(row, now)
@@ -555,8 +586,7 @@ export class FailureDetector {
   }
 
   /**
-   * Pings a member that is held down and seems to have been alive after that: only its own answer
-   * revives it.
+   * Pings a down member that gossip suggests is alive again. Only its own ack brings it back up.
    */
   private inquire(row: RowNumber, now: Millis): void {
     const { suspicions, prober, trips } = this.parts
@@ -570,7 +600,7 @@ export class FailureDetector {
     if (asked) suspicions.inquiring.add(row)
   }
 
-  /** The ping to a member that is held down is over, answered or not. */
+  /** Called when a revival ping to a down member is acked or times out. */
   inquired(row: RowNumber): void {
     this.parts.suspicions.inquiring.delete(row)
   }
@@ -592,10 +622,10 @@ export class FailureDetector {
   }
 
   /**
-   * How long the ping may take that verifies a verdict. All members ping the accused at once, so it
-   * gets the time that its answers usually take; not where an accuser has proof, or the member
-   * itself announced going down. A verdict without accusers proves nothing: it may come from the
-   * disk of a node that was partitioned before it restarted.
+   * The timeout of the ping that verifies a down report. All members ping the accused at once, so
+   * it is allowed its usual response time, unless an accuser has crash proof or the member
+   * announced its shutdown. A report without accusers is no proof: it may come from the disk of a
+   * node that was partitioned before it restarted.
    */
   private patience(row: RowNumber, { accusers }: Claim): Millis {
     const { checkGap } = this.settings
@@ -607,8 +637,8 @@ export class FailureDetector {
   }
 
   /**
-   * The ping that was to verify a verdict of others went unanswered. Meanwhile the verdict may have
-   * been settled in another way.
+   * Marks the member down after the verification ping failed, unless the report was resolved in the
+   * meantime.
    */
   believe(row: RowNumber, claim: Claim, now: Millis): void {
     if (this.suspicions.verifying.get(row) !== claim) return
@@ -623,7 +653,10 @@ export class FailureDetector {
     this.down(row, claim.incarnation, claim.accusers, now, detail)
   }
 
-  /** The member announced leaving, or was banned. @param since when that happened */
+  /**
+   * Turns a member that left or was banned into a tombstone.
+   * @param since when it left or was banned
+   */
   bury(row: RowNumber, state: 'left' | 'removed' | 'replaced', now: Millis, since = now): void {
     this.suspicions.clear(row)
     this.parts.prober.forget(row)
@@ -631,13 +664,17 @@ export class FailureDetector {
     if (state === 'left') this.retire(row, since, now)
   }
 
-  /** A tombstone past its age takes no part in comparisons. */
+  /**
+   * Excludes a tombstone from anti-entropy if it has reached the minimum age, and otherwise
+   * schedules that.
+   */
   private retire(row: RowNumber, since: Millis, now: Millis): void {
     if (now - since >= this.settings.tombstoneFloor) this.members.retire(row)
     else this.parts.tombstones.expect(since, now)
   }
 
-  // Who a member is, as told by itself or by others.
+  // Handles a member's full identity and state.
+  // @param firstHand whether the member itself sent the message
 
   meet(told: MemberIntroduction, firstHand: boolean, now: Millis): void {
     const { identity, state, incarnation } = told
@@ -648,7 +685,8 @@ export class FailureDetector {
     if (isBanned(state)) return this.ban(row, told, state, now)
     if (isBanned(this.members.state(row))) return
     const earlier = precedes(identity, held, this.parts.clocks.timeAt(now))
-    // Retired tombstones are not compared: only a rumor tells the nodes that hold an earlier generation.
+    // Anti-entropy skips retired tombstones, so only a rumor can update nodes that still have an
+    // older generation.
     if (earlier && this.members.isRetired(row)) this.parts.rumors.spread(row, NEWS.introduction)
     if (earlier) return
     if (identity.generation !== held.generation) return this.meetNew(told, firstHand, now)
@@ -658,15 +696,16 @@ export class FailureDetector {
       this.suspicions.stopping.add(row)
     if (state === 'left' && !isGone(this.members.state(row))) {
       this.bury(row, state, now, now - told.age * 1000)
-      return this.parts.rumors.spread(row, NEWS.introduction) // The age goes along.
+      return this.parts.rumors.spread(row, NEWS.introduction) // Includes the tombstone's age.
     }
     if (state === 'left' && this.members.isRetired(row)) return this.hearAge(row, told.age, now)
     this.hear({ kind: 'claim', about: held.tag, state, incarnation, accusers: [] }, now)
   }
 
   /**
-   * Another node tells the age of a tombstone that is retired here. If it is younger there, a clock was wrong, and the
-   * two tables would differ until it is retired there too. The lower age counts, for that drops nothing early.
+   * Handles a peer's age for a tombstone that is retired locally. If the peer's is younger, some
+   * clock was wrong, and the tables would differ until the peer retires it too. The lower age wins,
+   * because that never drops a tombstone early.
    * @param age in seconds
    */
   private hearAge(row: RowNumber, age: number, now: Millis): void {
@@ -684,11 +723,13 @@ export class FailureDetector {
       return this.parts.strangers.hear(identity, incarnation)
     }
     const expired = state === 'left' && age * 1000 >= this.settings.tombstoneFloor
-    // An expired tombstone still counts for a member that is missing, or held in an earlier generation.
+    // An expired tombstone still matters if the member is missing or is in the table with an older
+    // generation.
     const isKnown =
       this.members.rowOf(identity) !== NO_ROW || this.parts.missing.has(identity.hostId)
     if (expired && !isKnown) return this.parts.counters.add('tombstones.expired')
-    // Nodes differ on the age of a tombstone: an old one may have been dropped here, and come back from a node that is later.
+    // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
+    // It gets no second event.
     const isOld = state === 'left' && age * 1000 >= this.settings.tombstoneFloor / 2
     this.forgetInstance(identity)
     const since = now - age * 1000
@@ -697,7 +738,7 @@ export class FailureDetector {
     if (row === NO_ROW || state !== 'left') return
     this.parts.counters.add('tombstones.made')
     this.retire(row, since, now)
-    if (expired) this.parts.rumors.forget(row) // Nobody else need hear of it.
+    if (expired) this.parts.rumors.forget(row) // Do not gossip an expired tombstone.
   }
 
   private admit(told: MemberIntroduction, now: Millis): void {
@@ -712,8 +753,8 @@ export class FailureDetector {
   }
 
   /**
-   * A ban covers every generation. All nodes keep the latest generation that they were told, or
-   * their tables would never be equal.
+   * A ban covers all generations of a host. Every node keeps the highest generation that it has
+   * seen, so that the tables converge.
    */
   private ban(
     row: RowNumber,
@@ -732,7 +773,9 @@ export class FailureDetector {
     this.parts.roster.record({ identity, state, incarnation }, now - age * 1000, now)
   }
 
-  /** What was held against an earlier generation does not concern the new one. */
+  /**
+   * Drops suspicions and probes of a host's previous generation, which do not apply to the new one.
+   */
   private forgetInstance(identity: Identity): void {
     const row = this.members.rowOf(identity)
     if (row === NO_ROW) return

@@ -1,6 +1,7 @@
 /**
- * Facts are key-value pairs that a node publishes about itself. This part publishes the node's own,
- * applies those of others in the order of their versions, and notes which must be pulled.
+ * Node metadata: versioned key-value pairs that each node publishes about itself (application state
+ * in Cassandra). This file publishes the local entries, applies those of other members in version
+ * order, and queues fetches to fill gaps.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
@@ -16,18 +17,24 @@ import { gossipSettings } from '../settings.js'
 import { OWN_FACTS } from './own-facts.js'
 import { NEWS, type Rumors } from './rumors.js'
 
-/** Wants gather for so long, so that many nodes' facts come in one stream. */
+/**
+ * Fetches are batched for this long, so that the metadata of many nodes arrives over one stream.
+ */
 const GATHER: Millis = 50
 
-/** Most wants that gather; further ones are found again by the next repair. */
+/** Further fetches are dropped; the next anti-entropy run finds the gaps again. */
 const WANTS_MAX = 1024
 
-/** The facts that the product publishes itself may take so many quotas, and no smaller ones than the default. */
+/**
+ * Reserved entries, which the agent publishes itself, may use this multiple of the quota (or of the
+ * default quota, if that is larger).
+ */
 const OWN_QUOTAS = 2
 
 /**
- * Facts kept of another are at most so many of the largest quotas that a node can have, for each has its own. They are
- * several, because until a delta is complete values that its owner has replaced stand beside new ones.
+ * A peer's metadata is limited to this multiple of the largest configurable quota, because each
+ * node sets its own. The margin allows for a partly applied delta, in which old values coexist with
+ * new ones.
  */
 const QUOTAS_HELD = 2 + OWN_QUOTAS
 
@@ -38,13 +45,13 @@ export class FactKeeper {
   private readonly rumors: Rumors
   private readonly outbox: Outbox
   private readonly counters: Counters
-  /** What to pull, by tag, and from whom; bounded: WANTS_MAX. */
+  /** What to fetch and from which member, by instance ID; bounded by `WANTS_MAX`. */
   private readonly wants = new Map<Tag, { readonly from: RowNumber; readonly want: Want }>()
   private pullAt: Millis = NEVER
 
   /**
-   * @param quota of this node, in bytes
-   * @param largestQuota that any node can have
+   * @param quota this node's quota in bytes
+   * @param largestQuota the largest quota that any node can configure
    */
   constructor(
     quota: number,
@@ -65,13 +72,13 @@ export class FactKeeper {
   }
 
   /**
-   * Sets or deletes a fact of this node. Over the quota, or with an impossible key, it is refused,
-   * and an event says why.
+   * Sets or deletes a metadata entry of this node. An invalid entry or an exceeded quota emits
+   * `command.refused` instead.
    */
   publish(key: string, value: Uint8Array | null): void {
     const held = this.members.facts(SELF)
     const version = this.members.version(SELF) + 1
-    // A copy: the caller may write its next value into the same bytes.
+    // Copy the value, because the caller may reuse its buffer.
     const fact = { key, version, value: value && new Uint8Array(value) }
     const problem = this.problemOf(key, value)
     if (problem === undefined && isSame(factOf(held, key)?.value ?? null, value)) return
@@ -85,10 +92,10 @@ export class FactKeeper {
   }
 
   /**
-   * A fact that somebody told of.
-   * @param from who told it, to pull from when something before it is missing
-   * @param greeting it came with its owner's own introduction, which goes to everybody: no news to
-   * pass on
+   * Applies a gossiped metadata entry.
+   * @param from the sender, from which any missing earlier entries are fetched
+   * @param greeting whether the entry came with a self-introduction. Every member gets that
+   *   directly, so the entry is not gossiped further.
    */
   hear(claim: FactClaim, from: RowNumber, greeting: boolean, now: Millis): void {
     const row = this.members.rowOfTag(claim.about)
@@ -105,7 +112,10 @@ export class FactKeeper {
     this.say(row, key)
   }
 
-  /** Facts exist up to a version: pull them when they are not known here. */
+  /**
+   * Handles a notice of a member's latest metadata version, and queues a fetch if this node is
+   * behind.
+   */
   announced(claim: VersionClaim, from: RowNumber, now: Millis): void {
     const row = this.members.rowOfTag(claim.about)
     if (row === NO_ROW || row === SELF || from === NO_ROW) return
@@ -113,7 +123,7 @@ export class FactKeeper {
       this.want(claim.about, this.members.version(row), from, now)
   }
 
-  /** What to pull now, grouped by the member that announced it. */
+  /** Returns the fetches that are due, grouped by the member to fetch from. */
   take(now: Millis): Map<RowNumber, Want[]> {
     const batches = new Map<RowNumber, Want[]>()
     if (this.pullAt > now) return batches
@@ -143,7 +153,10 @@ export class FactKeeper {
     return `a metadata value must have at most ${VALUE_MAX} bytes, not ${value?.length ?? 0}`
   }
 
-  /** Facts of programs and of the product itself each have a budget, so neither leaves the other no room. */
+  /**
+   * Returns an error message if the quota is exceeded. Application entries and reserved entries
+   * have separate quotas, so neither can crowd out the other.
+   */
   private overQuota(facts: Facts, key: string): string | undefined {
     const isOwn = OWN_FACTS.has(key)
     const ownQuota = Math.max(this.quota, gossipSettings.factQuota.default) * OWN_QUOTAS
@@ -159,7 +172,7 @@ export class FactKeeper {
   }
 }
 
-/** A fact that was deleted, and one that never was, are both null. */
+/** Null stands for both a deleted entry and one that never existed. */
 function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
   if (a === null || b === null) return a === b
   return a.length === b.length && a.every((byte, i) => byte === b[i])

@@ -1,7 +1,7 @@
 /**
- * Composes and sends every message: header, body, what the receiver must hear first, then as many
- * piggybacked rumors as fit into the datagram. A rumor is the introduction of a member, its state
- * with the accusers, or its facts.
+ * Builds and sends every gossip message: the header, the body, any rumors that the receiver must
+ * get, and then as many piggybacked rumors as fit. A rumor is a member's introduction (its full
+ * identity), its state with accusers, or its metadata.
  */
 import { Writer } from '../../base/bytes.js'
 import type { Address, Channel, Hold, Millis } from '../../base/machine.js'
@@ -18,38 +18,37 @@ import { factsAfter, weighFact } from '../wire/fact-set.js'
 import type { MessageBody } from '../wire/message.js'
 import { NEWS, type News, type Rumors } from './rumors.js'
 
-/** Bytes kept free in each datagram for encryption: nonce, tag and key id. */
+/** Reserved in each datagram for the nonce, authentication tag and key ID. */
 export const ENCRYPTION_RESERVE = 40
 
-/** Largest frame that is written to a stream, in bytes; longer repairs are sent in several. */
+/** Larger anti-entropy exchanges are split into several frames. */
 export const FRAME_MAX = 65536
 
 /**
- * Bytes of the largest datagram that settings allow. Every node reads it, whatever its own setting: others may send
- * larger ones.
+ * The largest datagram that the settings allow. Every node accepts this size regardless of its own
+ * setting, since peers may be configured differently.
  */
 export const DATAGRAM_MAX = 1400
 
-/** Largest message that is read from a stream, in bytes. */
 export const FRAME_LIMIT = 1048576
 
-/** Bytes of a message that its parts leave free: the head, and the marks of sections. */
+/** Space reserved for the message header and the section headers. */
 const HEAD_ROOM = 64
 
-/** Where a message goes, and what travels with its body. */
+/** The destination of a message and what to include besides its body. */
 export interface Dispatch {
   readonly to: Address
   readonly via: Channel
   /**
-   * The row of the receiver, NO_ROW if unknown. What is said against the receiver goes before all
-   * other rumors.
+   * The receiver's member index, or `NO_ROW` if unknown. If the receiver is suspected or down, that
+   * rumor is written first.
    */
   readonly row?: RowNumber
-  /** Introduce this node, for a receiver that may not know it. */
+  /** Include this node's introduction, for a receiver that may not know it. */
   readonly introduce?: boolean
-  /** Ask the receiver to introduce itself. */
+  /** Request an introduction from the receiver. */
   readonly whoAreYou?: boolean
-  /** No rumors ride along: all room is for the parts of a repair. */
+  /** Do not piggyback queued rumors, for example to leave all space for anti-entropy sections. */
   readonly bare?: boolean
   /** Whether the stream stays open after this message. */
   readonly hold?: Hold | undefined
@@ -62,15 +61,15 @@ interface Part {
 }
 
 /**
- * What is being written; it is empty between two messages, so all nodes of a process share it. A
- * writer of its own for each of ten thousand would be 660 MB.
+ * Scratch writers, empty between messages, so all nodes in a process can share them. Separate
+ * writers for 10,000 simulated nodes would take 660 MB.
  */
 const frame = new Writer(FRAME_MAX)
 const datagram = new Writer(DATAGRAM_MAX)
 
 interface PostSettings {
   readonly datagram: number
-  /** Whether the accused is told first. */
+  /** Whether a suspected member is notified directly (Lifeguard's buddy system). */
   readonly buddy: boolean
 }
 
@@ -115,14 +114,14 @@ export class MessageSender {
     return bytes.length
   }
 
-  /** How many bytes of parts a message on that channel may carry. */
+  /** The number of bytes available for section contents in one message on this channel. */
   room(via: Channel): number {
     return (via === 'stream' ? FRAME_MAX : this.datagramLimit) - HEAD_ROOM
   }
 
   private compose(body: MessageBody, dispatch: Dispatch, parts: readonly Part[]): Writer {
     const out = dispatch.via === 'stream' ? frame.reset() : this.limited()
-    // Whoever introduces itself says the time.
+    // Requesting an introduction also gets the peer's clock, which is sent with every introduction.
     const asksTime = body.kind === 'ping' && this.clocks.asks
     writeHead(out, this.head(dispatch.whoAreYou === true || asksTime), body)
     if (dispatch.introduce === true) this.writeClusterName(out)
@@ -170,8 +169,8 @@ export class MessageSender {
   }
 
   /**
-   * Whether the receiver must hear something even in a bare message: who this node is, or what is
-   * said against the receiver.
+   * Whether the message needs a rumor section even without piggybacking: for this node's
+   * introduction, or to notify the receiver that it is not considered alive.
    */
   private owes(dispatch: Dispatch): boolean {
     return (
@@ -193,8 +192,8 @@ export class MessageSender {
   }
 
   /**
-   * Whether the message shows this node's wall clock: where one of the two does not know the other,
-   * whose clock may be wrong, and in some pings.
+   * The wall clock is included in introductions and requests for one, since an unknown node's clock
+   * may be wrong, and in some pings.
    */
   private tellsTime(body: MessageBody, { introduce, whoAreYou }: Dispatch): boolean {
     if (introduce === true || whoAreYou === true) return true
@@ -202,8 +201,8 @@ export class MessageSender {
   }
 
   /**
-   * Shows this node's wall clock. A receiver that is not known here has met few others to find the
-   * time by, so where this clock is wrong it is also told the time of most clocks.
+   * Writes this node's wall clock. An unknown receiver has probably sampled few other clocks, so if
+   * the local clock is wrong, the cluster's median time is included too.
    */
   private writeClock(out: Writer, { whoAreYou }: Dispatch): void {
     const { shown, time } = this.clocks
@@ -225,20 +224,23 @@ export class MessageSender {
   }
 }
 
-/** Who says that a member is suspect or down, as far as it is known here. */
+/** Looks up the nodes known to have reported a member as suspect or down. */
 export interface Accusers {
   accusers(row: RowNumber): readonly Accusation[]
-  /** A verdict heard and passed on, though not yet believed here. */
+  /** Returns a down report that this node forwards but has not verified yet. */
   passed(row: RowNumber): Claim | undefined
 }
 
-/** Bytes of a datagram that are not facts: reserved ones, head, clock, the longest introduction. */
+/**
+ * Datagram bytes unavailable for metadata: encryption overhead, header, clock and the longest
+ * introduction.
+ */
 const BESIDE_FACTS = 354
 
-/** Bytes of a fact in a rumor beyond what it counts for under the quota, at most. */
+/** The most by which an entry's encoded size exceeds its size under the quota. */
 const MORE_THAN_WEIGHT = 8
 
-/** Writes what this node holds of a member as rumors, as it stands when the message is made. */
+/** Encodes rumors from the current contents of the member table at send time. */
 export class RumorWriter {
   private readonly members: Members
   private readonly accusers: Accusers
@@ -247,8 +249,8 @@ export class RumorWriter {
   private now: Millis = 0
 
   /**
-   * @param inline the largest fact that rides in a datagram, in bytes
-   * @param datagram the largest datagram, in bytes
+   * @param inline the largest metadata value to send in a datagram, in bytes
+   * @param datagram the maximum datagram size in bytes
    */
   constructor(members: Members, accusers: Accusers, inline: number, datagram: number) {
     this.members = members
@@ -257,12 +259,12 @@ export class RumorWriter {
     this.together = datagram - BESIDE_FACTS
   }
 
-  /** Sets the time by which ages are told. */
+  /** Sets the current time, from which tombstone ages are computed. */
   at(now: Millis): void {
     this.now = now
   }
 
-  /** One rumor, as things stand. */
+  /** Encodes a queued rumor using the member's current state. */
   news(out: Writer, news: News): void {
     const { row, what } = news
     if (!this.members.has(row)) return
@@ -274,7 +276,7 @@ export class RumorWriter {
   introduce(out: Writer, row: RowNumber): void {
     const { identity, state, incarnation } = this.members.member(row)
     const past = Math.floor((this.now - this.members.since(row)) / 1000)
-    // A peer may have told the greatest age that is believed, and since then it has grown.
+    // Clamp the age: a peer may have sent the maximum valid age, and it has grown since.
     const age = isGone(state) ? Math.min(Math.max(0, past), NUMBER_LIMIT - 1) : 0
     writeRumor(out, { kind: 'introduction', identity, state, incarnation, age })
   }
@@ -293,8 +295,9 @@ export class RumorWriter {
   }
 
   /**
-   * Facts after a version while they are small, alone and together; from the first that is not on
-   * only that they exist, so that a rumor always fits into some datagram.
+   * Writes the metadata entries after a version, up to the inline size limits. At the first entry
+   * that is too large it writes a version notice instead, so that the rumor always fits in a
+   * datagram.
    */
   inlineFacts(out: Writer, row: RowNumber, after: number): void {
     const about = this.members.tag(row)
@@ -310,8 +313,9 @@ export class RumorWriter {
   }
 
   /**
-   * All facts after a version while they fit, oldest first.
-   * @returns the version that the reader then knows: the member's newest when all of them fitted
+   * Writes as many metadata entries after a version as fit, oldest first.
+   * @returns the version that the receiver will have reached, which is the member's latest if all
+   *   entries fit
    */
   facts(out: Writer, row: RowNumber, after: number): number {
     let reached = after

@@ -1,16 +1,17 @@
 /**
- * The names of the facts that this product publishes itself. They have a budget of their own, so that the facts
- * of a program never keep a node from joining, voting or being repaired. Programs must not replace them.
+ * The metadata keys reserved for the agent itself. They have a separate quota, so application
+ * metadata can never prevent a node from joining, voting or being repaired. Applications must not
+ * overwrite them.
  */
 
-/** The ring goes by these. */
+/** Read by the ring protocol. */
 const OF_RING = [
   ...['tokens', 'ring', 'intents', 'copied', 'found', 'served', 'keeps'],
   'ring.ephemeral',
 ] as const
-/** Where nodes keep rows, the others go by these. */
+/** Read by the data planes of other nodes. */
 const OF_ROWS = ['current', 'cleaned', 'missed', 'ownStore'] as const
-/** Shown to people and programs, or published only at times. */
+/** Shown to operators and applications, or published only occasionally. */
 const SHOWN = [
   'load',
   'copying',

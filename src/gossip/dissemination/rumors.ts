@@ -1,11 +1,11 @@
 /**
- * Dissemination (SWIM section 4.1). What is new of a member is a rumor. Rumors ride on every message:
- * the least often sent first, each a number of times that grows with log N. While there are any, a
- * node also sends them to a few random members in each gossip round, within a budget of bytes a
- * second, since probes alone would spread them too slowly (memberlist does the same).
+ * Dissemination (SWIM section 4.1). A rumor is a pending update about a member. Rumors are
+ * piggybacked on every message, least-sent first, and each is retransmitted a number of times that
+ * grows with log N. Probes alone would spread them too slowly, so while any are pending the node
+ * also runs rate-limited gossip rounds to a few random members, as memberlist does.
  *
- * A rumor is only the name of a table row and what is new about it; the text is made when it is
- * sent (`message-sender.ts`), so nothing outdated goes out.
+ * The queue stores only the member index and what changed. The rumor is encoded at send time
+ * (`message-sender.ts`), so it is never outdated.
  */
 import { assert } from '../../base/assert.js'
 import type { Writer } from '../../base/bytes.js'
@@ -14,46 +14,49 @@ import { log10 } from '../../base/math.js'
 import type { Random } from '../../base/random.js'
 import { choosePresent, type Members, NO_ROW, type RowNumber } from '../table/members.js'
 
-/** What about a member is news; any of them may be joined. */
+/** Bit flags for the parts of a member's data that a rumor carries. */
 export const NEWS = { introduction: 1, state: 2, facts: 4 } as const
 
 export interface News {
   readonly row: RowNumber
   what: number
-  /** Facts after this version are news. */
+  /** The rumor carries the metadata entries after this version. */
   after: number
-  /** How often it was sent. */
   sends: number
 }
 
-/** Writes a rumor, or nothing; what did not fit leaves the writer full. */
+/** Encodes a rumor, or writes nothing. If the rumor does not fit, the writer is left full. */
 type WriteNews = (out: Writer, news: News) => void
 
 /**
- * Bound on the sends counted of one rumor, above any limit that the settings allow. What others
- * told counts as sent, and could pass it.
+ * Cap on a rumor's send count, above any retransmit limit that the settings allow. Received
+ * duplicates count as sends and could otherwise exceed it.
  */
 const SENDS_MAX = 4095
 
-/** A verdict is told in so many quick rounds: one alone leaves out one or two of thirty. */
+/**
+ * A down report triggers this many fast rounds. A single round misses one or two nodes out of
+ * thirty.
+ */
 const URGENT_ROUNDS = 2
 
-/** Rumors that may fail to fit before a datagram counts as full. */
+/** A message counts as full after this many rumors have failed to fit. */
 const MISFITS_MAX = 4
 
-/** Entries that a level may have beyond twice the rumors, before those that moved on are taken out. */
+/** A bucket is compacted once its length exceeds twice the number of rumors by this much. */
 const OUTDATED_MAX = 256
 
 export class Rumors {
   private readonly retransmits: number
-  /** Bounded by the rows of the member table: one each. */
+  /** At most one rumor per member; bounded by the member table. */
   private readonly news = new Map<RowNumber, News>()
   /**
-   * Rows by how often they were sent; entries that moved on are skipped. Bounded with the rumors.
+   * Member indexes, bucketed by send count. Stale entries are skipped lazily. Bounded by
+   * compaction.
    */
   private levels: RowNumber[][] = []
 
-  /** Rounds to come that do not wait for the gossip period, because a verdict is to be told. */
+  /** The number of upcoming rounds that skip the normal gossip interval to spread a down report. */
   urgent = 0
 
   constructor(retransmits: number) {
@@ -61,7 +64,9 @@ export class Rumors {
   }
 
   // ANCHOR: spread
-  /** Something about a member is news (again): it is told from the start. */
+  /**
+   * Queues a rumor about a member, merging it with any pending one and resetting its send count.
+   */
   spread(row: RowNumber, what: number, after = 0): void {
     const known = this.news.get(row)
     const facts = (known?.what ?? 0) & NEWS.facts
@@ -73,16 +78,19 @@ export class Rumors {
   }
   // ANCHOR_END: spread
 
-  /** A verdict about a member is news, and cannot wait: `Rounds.arm` plans a round at the end of this step. */
+  /**
+   * Queues a down report and requests fast gossip rounds, the first of which is scheduled at the
+   * end of this step.
+   */
   hurry(row: RowNumber): void {
     this.spread(row, NEWS.state)
     this.urgent = URGENT_ROUNDS
   }
 
   /**
-   * Others tell of the newcomer too, or told of it before it was met: each time counts as one
-   * telling of ours, since in a cluster that starts at once everybody would tell everybody of
-   * everybody (feedback; Demers et al., 1987).
+   * Counts an introduction received from other nodes as if this node had sent it (feedback; Demers
+   * et al., 1987). Otherwise, when a whole cluster starts at once, every node would gossip about
+   * every other node.
    */
   echo(row: RowNumber, times = 1): void {
     const news = this.news.get(row)
@@ -106,7 +114,8 @@ export class Rumors {
   }
 
   /**
-   * Fills the writer, least-sent first, and counts what was sent. @returns how many rumors went in
+   * Writes as many rumors as fit, least-sent first, and increments their send counts.
+   * @returns the number of rumors written
    */
   fill(out: Writer, present: number, write: WriteNews): number {
     const limit = this.retransmits * Math.ceil(log10(present + 1))
@@ -155,12 +164,15 @@ export class Rumors {
   }
 
   private level(sends: number): RowNumber[] {
-    assert(sends >= 0 && sends <= SENDS_MAX, 'sends are few')
+    assert(sends >= 0 && sends <= SENDS_MAX, "a rumor's send count is within its cap")
     while (this.levels.length <= sends) this.levels.push([])
     return this.levels[sends] ?? []
   }
 
-  /** While there is more news than room, `fill` never comes to the higher levels, nor to what is outdated there. */
+  /**
+   * Removes stale entries. While there are more rumors than fit in a message, `fill` never reaches
+   * the higher buckets to clean them.
+   */
   private trim(): void {
     if (this.news.size === 0) this.levels = []
     for (const [sends, level] of this.levels.entries()) {
@@ -170,18 +182,18 @@ export class Rumors {
   }
 }
 
-/** Gap between urgent rounds: short, yet long enough for several verdicts to go together. */
+/** Short, but long enough to batch several down reports. */
 const URGENT: Millis = 20
 
 /**
- * Longest that rounds can be put off after the last one: a node that is always late gossips
- * nevertheless.
+ * A round is never postponed further than this after the previous one, so a permanently overloaded
+ * node still gossips.
  */
 const PUT_OFF_MAX: Millis = 2000
 
-/** Sends a message, with the rumors that have room in it. */
+/** Sends a message with as many piggybacked rumors as fit. */
 interface Sender {
-  /** @returns its size in bytes */
+  /** @returns the message size in bytes */
   send(
     body: { readonly kind: 'gossip' },
     to: { readonly to: Address; readonly via: 'datagram'; readonly row: RowNumber },
@@ -195,20 +207,23 @@ interface RoundSettings {
   readonly bandwidth: number
 }
 
-/** Bytes that may be sent: refilled steadily, at most one second's worth saved up. */
+/** A byte rate limiter that allows bursts of up to one second's worth. */
 export class Allowance {
   private readonly rate: number
   private left: number
   private at: Millis
 
-  /** @param rate bytes a second */
+  /** @param rate bytes per second */
   constructor(rate: number, now: Millis) {
     this.rate = rate
     this.left = rate
     this.at = now
   }
 
-  /** Whether anything may be sent now. */
+  /**
+   * Refills the bucket.
+   * @returns whether sending is allowed now
+   */
   open(now: Millis): boolean {
     this.left = Math.min(this.rate, this.left + ((now - this.at) * this.rate) / 1000)
     this.at = now
@@ -220,7 +235,10 @@ export class Allowance {
   }
 }
 
-/** Sends pending rumors to a few random members in each gossip period, within the allowance. */
+/**
+ * Sends pending rumors to a few random members in each gossip period, subject to the bandwidth
+ * limit.
+ */
 export class GossipRounds {
   private readonly settings: RoundSettings
   private readonly members: Members
@@ -247,7 +265,7 @@ export class GossipRounds {
     this.lastAt = now - settings.gossipPeriod
   }
 
-  /** Plans a round when there is something to tell and somebody to be told. */
+  /** Schedules a round if rumors are pending and there is another member to send them to. */
   arm(now: Millis): void {
     const urgent = this.rumors.urgent > 0
     if ((this.nextAt !== NEVER && !urgent) || !this.rumors.pending) return
@@ -269,7 +287,10 @@ export class GossipRounds {
     for (const row of rows) this.tell(row)
   }
 
-  /** No round comes before `until`, or PUT_OFF_MAX after the last one if that is earlier. */
+  /**
+   * Delays the next round until the given time, but by at most `PUT_OFF_MAX` after the previous
+   * round.
+   */
   putOff(until: Millis): void {
     this.notBefore = Math.min(until, this.lastAt + PUT_OFF_MAX)
     if (this.nextAt !== NEVER) this.nextAt = Math.max(this.nextAt, this.notBefore)

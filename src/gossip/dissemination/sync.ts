@@ -1,11 +1,14 @@
 /**
- * Anti-entropy: repairs what rumors missed. Every message carries a hash of its sender's member
- * table. If two hashes differ though nothing has changed for a while, the nodes compare hashes of
- * buckets, then the rows of the buckets that differ, and then exchange those rows (a Merkle tree of
- * one level, with scuttlebutt's deltas). Equal tables cost nothing.
+ * Anti-entropy repairs what rumors missed. Every message carries a hash of the sender's member
+ * table. If the hashes differ although the table has been stable for a while, the two nodes compare
+ * bucket hashes, then per-member digests in the differing buckets, and then exchange the differing
+ * members. This is a one-level Merkle tree with Scuttlebutt deltas. Equal tables cost no extra
+ * traffic.
  *
- *   A --buckets--> B --rows of those that differ--> A
- *   A --what B lacks, and what A wants--> B --what A wants--> A
+ *   A -> B: bucket hashes
+ *   B -> A: member digests of the differing buckets
+ *   A -> B: deltas that B lacks, and requests for what A lacks
+ *   B -> A: the requested deltas
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Writer } from '../../base/bytes.js'
@@ -20,8 +23,8 @@ import type { Message, RowDigest, RowsPart, Want } from '../wire/message.js'
 import type { MessageSender, RumorWriter } from './message-sender.js'
 
 /**
- * Where a message came from, and so where what follows from it goes. The row is NO_ROW where the sender
- * is not known.
+ * The origin of a message, to which replies are sent. The member index is `NO_ROW` if the sender is
+ * unknown.
  */
 export interface MessageOrigin {
   readonly to: Address
@@ -29,58 +32,68 @@ export interface MessageOrigin {
   readonly row: RowNumber
 }
 
-/** What the other node is to be told of one member. */
+/** The data about one member to send to the peer. */
 interface Gift {
   readonly row: RowNumber
-  /** Tell the whole identity; otherwise the state is enough. */
+  /** Send the full identity instead of only the state. */
   readonly introduce: boolean
-  /** Tell the facts after this version. */
+  /** Send the metadata entries after this version. */
   readonly after: number
 }
 
 type Shown = Pick<Message, 'digest' | 'settled'>
 
-/** Rows a bucket should hold on average: fewer make longer digests, more make longer lists. */
+/**
+ * Smaller buckets mean more bucket hashes to send; larger ones mean more member digests per
+ * differing bucket.
+ */
 const ROWS_A_BUCKET = 4
 
-/** Bytes of one want, at most. */
 const WANT_BYTES = 16
-/** Bytes of one row in a list, at most. */
 const ROW_BYTES = 21
 
-/** Most members told of in a datagram; more are told of by stream. */
+/** Larger batches are sent over a stream. */
 const DATAGRAM_GIFTS = 8
 
-/** Messages sent in one step; the rest follows with the next repair. */
+/** Any remaining deltas are left to the next anti-entropy run. */
 const MESSAGES_MAX = 64
 
-/** Least time between two comparisons that this node begins. */
+/** Minimum time between two runs started by this node. */
 const GAP: Millis = 500
-/** The same two tables are compared again after so long: the first time was in vain. */
+/** If a run left both table hashes unchanged, it is repeated only after this delay. */
 const FUTILE: Millis = 10_000
-/** Longest that a table which equals no other waits for quiet to begin: among thousands something always changes. */
+/**
+ * If no peer's table matches, a run starts after this long even if the local table keeps changing,
+ * as it always does with thousands of members.
+ */
 const BUSY_MAX: Millis = 60_000
 
 /**
- * Longest that comparisons can be put off after the last one: rumors alone miss some news, also on
- * a node that is always late.
+ * A run is never postponed further than this after the previous one. Rumors alone miss some
+ * updates, so even a permanently overloaded node must sync.
  */
 const PUT_OFF_MAX: Millis = 10_000
 
 export class Sync {
-  /** How long the table must have been quiet before it is compared. */
+  /** How long the local table must be stable before a run starts. */
   private readonly wait: Millis
   private readonly members: Members
   private readonly rumorWriter: RumorWriter
   private readonly post: MessageSender
   private readonly counters: Counters
-  /** Members that showed another digest, with our revision then; bounded by the members. */
+  /**
+   * Members that reported a different table hash, with the local revision at that time; bounded by
+   * the members.
+   */
   private readonly differing = new Map<RowNumber, number>()
-  /** The pair of views compared last with each, and when; bounded by the members. */
+  /**
+   * For each member, a hash of the two table hashes last compared, and when; bounded by the
+   * members.
+   */
   private readonly compared = new Map<RowNumber, { readonly pair: number; readonly at: Millis }>()
   private lastAt: Millis = -Infinity
   private notBefore: Millis = -Infinity
-  /** Since when all members have shown another digest. */
+  /** Since when every table hash received has differed from the local one. */
   private differsSince: Millis = NEVER
 
   constructor(
@@ -100,7 +113,10 @@ export class Sync {
   }
 
   // ANCHOR: noticed
-  /** A member showed the digest of its table. @param changedAt when ours last changed */
+  /**
+   * Handles the table hash in a member's message, and starts a run if the tables have diverged.
+   * @param changedAt when the local table last changed
+   */
   noticed(row: RowNumber, { digest, settled }: Shown, changedAt: Millis, now: Millis): void {
     if (digest === this.members.digest) {
       if (settled) this.members.agree(row)
@@ -121,26 +137,31 @@ export class Sync {
   }
   // ANCHOR_END: noticed
 
-  /** No comparison begins before `until`, unless the last one was PUT_OFF_MAX ago. */
+  /**
+   * Delays the next run until the given time, but by at most `PUT_OFF_MAX` after the previous run.
+   */
   putOff(until: Millis): void {
     this.notBefore = Math.min(until, this.lastAt + PUT_OFF_MAX)
   }
 
-  /** Compares at once, for example with the first member met. */
+  /** Starts a run immediately, for example with the first member contacted. */
   begin(row: RowNumber, via: Channel, now: Millis): void {
     this.lastAt = now
     this.counters.add('syncs')
     this.sendSums({ to: this.members.identity(row).address, via, row })
   }
 
-  /** Members heard from since our last change that hold another view. */
+  /** Returns the members that reported a different table hash since the last local change. */
   differingNow(): RowNumber[] {
     return [...this.differing].flatMap(([row, revision]) =>
       revision === this.members.revision && this.members.isPresent(row) ? [row] : [],
     )
   }
 
-  /** The other's buckets: answers with the rows of those that differ, or with finer buckets. */
+  /**
+   * Replies to the peer's bucket hashes with member digests for the differing buckets, or with
+   * finer bucket hashes if those digests do not fit.
+   */
   buckets(theirs: readonly number[], peer: MessageOrigin): void {
     const fold = theirs.length
     const ours = this.members.folded(fold)
@@ -155,7 +176,10 @@ export class Sync {
     if (fold < this.foldFor(this.members.size)) this.sendSums(this.by(peer, 'stream'))
   }
 
-  /** The other's rows of some buckets: gives what it lacks and asks for what we lack. */
+  /**
+   * Compares the peer's member digests with the local table, sends what the peer lacks, and
+   * requests what this node lacks.
+   */
   rows(part: RowsPart, peer: MessageOrigin): void {
     const gifts: Gift[] = []
     const wants: Want[] = []
@@ -171,7 +195,7 @@ export class Sync {
     this.ask(wants, peer)
   }
 
-  /** What the other asked for. */
+  /** Sends the requested members and metadata to the peer. */
   wants(wants: readonly Want[], peer: MessageOrigin): void {
     const gifts = wants.flatMap(({ about, after }): Gift[] => {
       const row = this.members.rowOfTagged(about)
@@ -180,7 +204,7 @@ export class Sync {
     this.give(gifts, peer)
   }
 
-  /** Asks for instances, or for facts after a version. */
+  /** Requests members, or their metadata after a version, from the peer. */
   ask(wants: readonly Want[], peer: MessageOrigin): void {
     const room = Math.floor(this.post.room('stream') / WANT_BYTES)
     for (let from = 0; from < wants.length; from += room) {
@@ -221,8 +245,8 @@ export class Sync {
   }
 
   /**
-   * The rows of some buckets that take part. Tombstones past their age take none: some have dropped
-   * them, some not yet.
+   * Yields the members in the given buckets. Retired tombstones are excluded, because some nodes
+   * have already dropped them.
    */
   private *comparable(buckets: readonly number[], fold: number): Generator<[number, RowNumber]> {
     const { members } = this
@@ -270,7 +294,8 @@ export class Sync {
       ({ row }) => weigh(this.members.facts(row)) > this.post.room('datagram') / 2,
     )
     const via = heavy || gifts.length > DATAGRAM_GIFTS ? 'stream' : peer.via
-    // Without its row the receiver is not told what is said against it: of two sections of rumors it reads only the last.
+    // Omit the receiver's index so that the sender adds no rumor section of its own. A receiver
+    // reads only the last of two such sections.
     const dispatch = { ...this.by(peer, via), row: NO_ROW, bare: true }
     const rest = [...gifts]
     for (let sent = 0; rest.length > 0 && sent < MESSAGES_MAX; sent++) {
@@ -282,7 +307,10 @@ export class Sync {
     }
   }
 
-  /** Writes gifts while they fit; one that fits in part stays with what is left of it. */
+  /**
+   * Writes and removes deltas until the message is full. A partly written delta is replaced by its
+   * remainder.
+   */
   private fill(out: Writer, gifts: Gift[]): void {
     for (let gift = gifts[0]; gift !== undefined; gift = gifts[0]) {
       const left = this.writeGift(out, gift)
@@ -294,10 +322,11 @@ export class Sync {
     }
   }
 
-  /** @returns what is left of it, undefined when all of it was written */
+  /** @returns the unwritten remainder of the delta, or undefined if it was written completely */
   private writeGift(out: Writer, gift: Gift): Gift | undefined {
     const mark = out.length
-    // A tombstone goes with its age, or it would stay in comparisons for longer than those of others.
+    // Send a tombstone as an introduction, which includes its age. Otherwise the peer would retire
+    // it later than other nodes do.
     const introduces = gift.introduce || isGone(this.members.state(gift.row))
     if (introduces) this.rumorWriter.introduce(out, gift.row)
     else this.rumorWriter.state(out, gift.row)
@@ -311,8 +340,8 @@ export class Sync {
   }
 
   /**
-   * Where an answer goes: back the way that the message came, or by a new stream to the address of
-   * the member.
+   * Routes a reply back to the message's origin, or to the member's advertised address if the
+   * channel changes.
    */
   private by(peer: MessageOrigin, via: Channel): MessageOrigin {
     if (via === peer.via || peer.row === NO_ROW) return { ...peer, via }
@@ -326,7 +355,7 @@ export class Sync {
   }
 }
 
-/** As many whole buckets as have room. */
+/** Returns the leading buckets whose combined member count is within the capacity. */
 function whileFits(
   buckets: readonly number[],
   rows: ReadonlyMap<number, readonly RowNumber[]>,

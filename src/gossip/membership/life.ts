@@ -1,6 +1,6 @@
 /**
- * This node's own membership: it stores its generation before it speaks, refutes suspicions of
- * itself with a higher incarnation, and leaves, drains or rejoins.
+ * This node's own membership. It persists its generation before sending anything, refutes
+ * suspicions with a higher incarnation, and handles leaving, draining and rejoining.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { NUMBER_LIMIT, type Claim, type MemberIntroduction } from '../wire/claim.js'
@@ -17,23 +17,26 @@ import { isBanned, isPresent } from '../precedence.js'
 import { NEWS, type Rumors } from '../dissemination/rumors.js'
 
 export type Phase =
-  /** Nothing was asked yet. */
+  /** Not started yet. */
   | 'new'
-  /** The generation is being stored; nothing is said before. */
+  /** The generation is being persisted. Nothing is sent until that completes. */
   | 'starting'
   | 'running'
-  /** Leaving or draining was announced. */
+  /** A leave or drain is being announced. */
   | 'ending'
   | 'ended'
-  /** Storing failed, or the identity is not ours any more: silent for good. */
+  /** Permanently stopped after a failed write, a ban or an identity conflict. */
   | 'failed'
 
-/** The time of being surely alive is stored this often, for the judgement of a later start. */
+/**
+ * How often the node persists the current time, so that after a restart it knows how long it was
+ * down.
+ */
 const SEEN_PERIOD: Millis = 600_000
 
 /**
- * Beyond this incarnation the node begins a new generation: the number stays far below what the
- * wire carries.
+ * At this incarnation the node starts a new generation, which keeps the number far below the wire
+ * limit.
  */
 const INCARNATION_MAX = NUMBER_LIMIT / 16
 
@@ -51,23 +54,22 @@ export class Life {
   private readonly parts: LifeParts
   private readonly cluster: string
   private current: Phase = 'new'
-  /** Tickets that must be stored before the node may speak. Bounded: 3. */
+  /** Writes that must complete before the node may send. Bounded: 3. */
   private readonly awaited = new Set<Ticket>()
-  /** The identity that this node has from its next start or rebirth on. */
+  /** The identity that takes effect once its generation is persisted. */
   private next: Identity
-  /** The highest generation that was given up, for a wrong clock had made it; 0: none was. */
+  /** The highest generation abandoned because it came from a wrong clock, or 0 if none. */
   private outrun: number
-  /** When the node last fell silent, and heard nobody from then on; NEVER before the first time. */
+  /** When the node last stopped sending and receiving, or NEVER if it has not. */
   silentSince: Millis = NEVER
-  /** When `seen` is to be stored again. */
   private seenAt: Millis = 0
   /**
-   * Whether it was away for too long, and has met nobody since: then `seen` stays what it was, for a restart now would
-   * still come too late.
+   * Whether the node was down for too long and has not contacted a member since. The last-seen time
+   * is then not updated, so that another restart also treats the persisted members as stale.
    */
   private isLost = false
 
-  /** @param issued the highest generation that an earlier run had */
+  /** @param issued the highest generation used by any previous run */
   constructor(parts: LifeParts, cluster: string, issued = 0) {
     this.parts = parts
     this.cluster = cluster
@@ -87,7 +89,7 @@ export class Life {
     this.isLost = true
   }
 
-  /** It has met somebody. */
+  /** Called once the node has contacted a live member again. */
   found(now: Millis): void {
     this.isLost = false
     this.persistSeen(now)
@@ -102,14 +104,14 @@ export class Life {
     this.persistSeen(now)
   }
 
-  /** Whether this must be stored before the node may speak. */
+  /** Whether this write must complete before the node may send. */
   awaits(ticket: Ticket): boolean {
     return this.awaited.has(ticket)
   }
 
   /**
-   * A write that the node waits for was stored, or failed.
-   * @returns whether the node begins to speak with this
+   * Handles the result of an awaited write.
+   * @returns whether the node is now running as a result
    */
   stored(ticket: Ticket, ok: boolean, now: Millis): boolean {
     this.awaited.delete(ticket)
@@ -122,7 +124,10 @@ export class Life {
     return true
   }
 
-  /** @returns whether it was news that had to be refuted */
+  /**
+   * Handles a gossiped state of this node, and refutes it if necessary.
+   * @returns whether the sender should get a refutation
+   */
   hear(claim: Pick<Claim, 'state' | 'incarnation'>, now: Millis): boolean {
     if (!this.running) return false
     if (claim.state === 'alive') return this.overtake(claim.incarnation, now)
@@ -142,8 +147,8 @@ export class Life {
   }
 
   /**
-   * Others know this node at a higher incarnation than it has, by a damaged packet. It takes that
-   * one over, or its refutations would not count, and their tables would never equal its own.
+   * Adopts a higher incarnation that peers have for this node, which a corrupt packet can cause.
+   * Otherwise its refutations would be ignored and the tables would never converge.
    */
   private overtake(incarnation: number, now: Millis): boolean {
     const { members } = this.parts
@@ -153,7 +158,10 @@ export class Life {
     return false
   }
 
-  /** Somebody introduces a node with our host id. */
+  /**
+   * Handles an introduction that carries this node's host ID.
+   * @returns whether the sender should get a refutation
+   */
   meet(told: MemberIntroduction, now: Millis): boolean {
     const own = this.parts.members.identity(SELF)
     if (isBanned(told.state)) return this.banned(told.state)
@@ -164,13 +172,17 @@ export class Life {
     if (told.identity.generation === this.next.generation) return false
     const { address, generation } = told.identity
     if (!isPlausible(generation, this.parts.members, this.parts.clocks.timeAt(now))) return false
-    // An earlier run of this node: it gave that generation up, or its disk is an older copy, and its clock was ahead then.
+    // A previous run of this node, whose clock was ahead: either the generation was abandoned, or
+    // the disk was restored from an older backup.
     const isOver = generation <= this.outrun || !isPresent(told.state)
     if (isOver && address === own.address) return this.reborn(now, generation)
     return this.conflict(told.identity)
   }
 
-  /** Two copies began in the same second: one stops, and the other outranks it from then on. */
+  /**
+   * Two agents with the same host ID started in the same second. The one with the higher address
+   * stops, and the other starts a new generation.
+   */
   private shared({ identity }: MemberIntroduction, now: Millis): boolean {
     const { address } = this.parts.members.identity(SELF)
     return address > identity.address ? this.conflict(identity) : this.reborn(now)
@@ -182,7 +194,10 @@ export class Life {
     return false
   }
 
-  /** Announces the end. @returns whether there is anything to announce */
+  /**
+   * Starts announcing a leave or drain.
+   * @returns false if the node is not running
+   */
   end(state: 'left' | 'down', now: Millis): boolean {
     if (!this.running) return false
     this.current = 'ending'
@@ -199,14 +214,18 @@ export class Life {
     this.parts.outbox.event({ kind: 'self.left', drained })
   }
 
-  /** A new generation: after having left, or having been said to. */
+  /**
+   * Starts a generation above `beyond`, for example after this node left or was reported as having
+   * left.
+   */
   reborn(now: Millis, beyond = this.parts.members.identity(SELF).generation): boolean {
     const seconds = Math.floor(this.parts.clocks.timeAt(now) / 1000)
     return this.renew(Math.max(beyond + 1, seconds), now)
   }
 
   /**
-   * The time is known better than before: a generation that the others cannot believe is given up.
+   * Abandons the current generation if an improved estimate of the cluster time shows that peers
+   * would reject it.
    */
   reconsider(now: Millis): void {
     const { members, clocks } = this.parts
@@ -226,8 +245,8 @@ export class Life {
   }
 
   /**
-   * Stores the generation that is given up before the lower one that follows: no crash leaves a
-   * disk that knows the lower one alone.
+   * Persists the abandoned generation before the lower new one, so that a crash cannot leave only
+   * the lower one on disk.
    */
   private persistGeneration(): void {
     if (this.outrun > 0) this.persistNumber(keys.outrun, this.outrun)

@@ -1,6 +1,6 @@
 /**
- * Starts a simulation with a cluster that already knows its members: the first meetings of ten
- * thousand nodes would take 10^8 pings. An agent never does this.
+ * Preloads the member table for simulations, because discovery among 10,000 nodes would take 10^8
+ * pings. Agents never use this.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Edges } from '../probes/edges.js'
@@ -9,7 +9,7 @@ import type { Identity } from '../identity.js'
 import { NO_ROW, SELF, type Members } from '../table/members.js'
 import type { Rumors } from '../dissemination/rumors.js'
 
-/** One member of a settled cluster; the same value may stand in the tables of many nodes. */
+/** A member to preload. The same object may be shared by the tables of many nodes. */
 export interface Settler {
   readonly identity: Identity
   readonly facts: Facts
@@ -22,7 +22,7 @@ interface Parts {
   readonly rumors: Rumors
 }
 
-/** Fills the table of the first node, row by row. */
+/** Fills the first node's table from a list of members. */
 export function settle(settlers: readonly Settler[], parts: Parts, now: Millis): void {
   const { members } = parts
   members.reserve(settlers.length)
@@ -34,7 +34,7 @@ export function settle(settlers: readonly Settler[], parts: Parts, now: Millis):
   begin(parts, now)
 }
 
-/** Fills the table of any other node with a copy of a settled one, which holds the same. */
+/** Fills another node's table by copying an already preloaded one. */
 export function settleLike(settled: Members, parts: Parts, now: Millis): void {
   parts.members.copy(settled)
   begin(parts, now)

@@ -1,7 +1,7 @@
 /**
- * Pings members that are down, seeds that have not answered and members of an earlier run, at a
- * constant rate for the whole cluster. One contact across a healed partition is enough; anti-
- * entropy does the rest.
+ * Schedules pings to down members, unresponsive seeds and members known from a previous run, at a
+ * constant cluster-wide rate. One contact across a healed partition is enough; anti-entropy does
+ * the rest.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -10,7 +10,7 @@ import type { Missing } from '../table/missing.js'
 import type { Seeds } from './seeds.js'
 import type { Stranger } from '../table/strangers.js'
 
-/** Least time between two attempts of one node, however few nodes there are. */
+/** Limits the rate of a single node in small clusters. */
 const SHORTEST: Millis = 250
 
 export type Attempt =
@@ -26,7 +26,7 @@ export class Reconnect {
   private readonly random: Random
   private nextAt: Millis = NEVER
 
-  /** @param pace attempts a second, cluster-wide */
+  /** @param pace attempts per second across the whole cluster */
   constructor(pace: number, members: Members, seeds: Seeds, missing: Missing, random: Random) {
     this.pace = pace
     this.members = members
@@ -39,7 +39,7 @@ export class Reconnect {
     this.nextAt = now + this.random.between(0, this.interval)
   }
 
-  /** Whom to try now, if anybody. */
+  /** Returns a random target if an attempt is due. */
   take(now: Millis): Attempt | undefined {
     if (now < this.nextAt) return undefined
     this.nextAt = now + this.interval * this.random.between(0.5, 1.5)
@@ -47,7 +47,7 @@ export class Reconnect {
     return attempts.length === 0 ? undefined : this.random.pick(attempts)
   }
 
-  /** A random live member that can be asked about a missing one, NO_ROW where there is none. */
+  /** Picks a random live member to query about a missing one. Returns `NO_ROW` if there is none. */
   anybody(): RowNumber {
     return choosePresent(this.members, this.random, 1, NO_ROW)[0] ?? NO_ROW
   }

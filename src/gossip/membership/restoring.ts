@@ -1,8 +1,8 @@
 /**
- * Restores the member table of an earlier run. Tombstones and members that were down are believed;
- * members that were alive are probed first. A node that was away for longer than tombstones are
- * kept restores only addresses, for it may have missed that members left. So does a node whose clock
- * was set back, which cannot know how long it was away.
+ * Restores the member table from a previous run. Tombstones and down members are restored directly;
+ * members that were alive are pinged first. If the node was down for longer than the minimum
+ * tombstone age, it may have missed departures, so it restores only addresses and bans. The same
+ * applies if its clock was set back, because the downtime is then unknown.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Remembered, Restored } from '../table/durable.js'
@@ -14,12 +14,12 @@ import type { Seeds } from './seeds.js'
 import type { Strangers } from '../table/strangers.js'
 import { isBanned } from '../precedence.js'
 
-/** A clock that is corrected steadily goes back by no more than this. */
+/** Gradual clock correction moves the time back by no more than this. */
 const CORRECTED: Millis = 1000
 
 /**
- * @returns the members of which only the address was restored. They stay on the disk until this node meets somebody, or
- * another restart before that would leave it without anybody to ask.
+ * @returns the members for which only the address was restored. They stay on disk until this node
+ *   contacts a live member, so that it still has addresses to try after another restart.
  */
 export function restoreMembers(
   restored: Restored,
@@ -49,7 +49,10 @@ export function restoreMembers(
   return outdated.map(({ identity }) => identity.hostId)
 }
 
-/** Those that were alive first, then those that went last: only a few addresses are tried. */
+/**
+ * Sorts alive members first, then the most recently departed, because only a few addresses are
+ * tried.
+ */
 function byLastLife(one: Remembered, other: Remembered): number {
   const until = ({ state, since }: Remembered): number =>
     state === 'alive' ? Number.MAX_SAFE_INTEGER : since

@@ -1,7 +1,8 @@
 /**
- * The only file that changes the state of another member. Each change also queues the rumor, emits the
- * event, notes the evidence, writes the disk and updates the probe order. Other files decide whether
- * to change it; the detector itself notes a later incarnation of a live member, which changes no state.
+ * Applies state transitions of other members. Each transition also queues the rumor, emits the
+ * event, logs evidence, persists the member and updates the probe order. Other files decide on
+ * transitions but never apply them. The failure detector does raise the incarnation of an alive
+ * member directly, which changes no state.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Accusation } from '../wire/claim.js'
@@ -40,8 +41,8 @@ export interface RosterParts {
 }
 
 /**
- * Most bans that are taken of hosts not known here. Far more than `membersMax`: the others keep each ban of a member, and
- * a node that lacks one never holds an equal table, so that no tombstone is dropped any more.
+ * Limit on bans accepted for unknown hosts. It is far above `membersMax` because peers keep every
+ * ban: a node that lacks one never has a matching table, which blocks tombstone collection.
  */
 const BANS_MAX = 1_000_000
 
@@ -49,9 +50,9 @@ export class Roster {
   private readonly parts: RosterParts
   private readonly members: Members
   private readonly membersMax: number
-  /** Whether the last new member found no place. */
+  /** Whether the most recent new member was rejected for lack of capacity. */
   private isFull = false
-  /** When the table last changed, for repairs that wait for quiet. */
+  /** When the table last changed. Anti-entropy waits for it to be stable. */
   changedAt: Millis = 0
   /** Counts the changes that emit no event, because the member was absent before and after. */
   silentChanges = 0
@@ -63,8 +64,8 @@ export class Roster {
   }
 
   /**
-   * Met at first hand: a new member, or a new generation of a known one.
-   * @returns its row, NO_ROW when refused
+   * Adds a new member, or a new generation of a known one, after direct contact.
+   * @returns its index, or `NO_ROW` if rejected
    */
   admit(identity: Identity, incarnation: Incarnation, now: Millis): RowNumber {
     const held = this.members.rowOf(identity)
@@ -80,9 +81,9 @@ export class Roster {
   }
 
   /**
-   * Others say that a member is down, left or banned.
-   * @param isNews whether a tombstone is worth an event
-   * @returns its row, NO_ROW when refused
+   * Stores a member that gossip reports as down, left or banned.
+   * @param isNews whether a new tombstone emits an event
+   * @returns its index, or `NO_ROW` if rejected
    */
   record(member: KnownMember, since: Millis, now: Millis, isNews = true): RowNumber {
     const before = this.members.rowOf(member.identity)
@@ -100,13 +101,12 @@ export class Roster {
     return row
   }
 
-  /** As it was stored by an earlier run: nothing is news. */
+  /** Adds a member persisted by a previous run, without rumors or events. */
   restore(member: KnownMember, since: Millis): void {
     const row = this.members.add(member, since)
     if (row !== NO_ROW) this.members.backdate(row, since)
   }
 
-  /** The member is alive after all. */
   revive(row: RowNumber, incarnation: Incarnation, now: Millis, detail: string): void {
     const before = this.members.state(row)
     this.set(row, 'alive', incarnation, now)
@@ -130,13 +130,13 @@ export class Roster {
     this.accused(row, by, 'suspect', now)
   }
 
-  /** One more accuser of a member that is suspected already. */
+  /** Logs an accusation against a suspected member and gossips it. */
   accused(row: RowNumber, by: Accusation, kind: string, now: Millis): void {
     this.noteAccuser(row, by, kind, now)
     this.parts.rumors.spread(row, NEWS.state)
   }
 
-  /** As evidence alone: of a member that was never suspected here, and is down by the word of others. */
+  /** Adds an accusation to the evidence log without gossiping it. */
   noteAccuser(row: RowNumber, by: Accusation, kind: string, now: Millis): void {
     const { name, phi } = this.accuser(by)
     const detail =
@@ -161,19 +161,22 @@ export class Roster {
     this.say(row, 'down', accusers)
   }
 
-  /** Why others reached a verdict, or those who have proof. */
+  /** Describes why a member was marked down, naming an accuser with crash proof if there is one. */
   reason(accusers: readonly Accusation[]): string {
     const by = accusers.find(({ phi }) => phi === PHI_PROVED)
     if (by === undefined) return 'reported down by other nodes, and a direct ping failed'
     return `its process exited: it refused connections from ${this.accuser(by).name}`
   }
 
-  /** The state of the member stays, at a later incarnation than was known. */
+  /** Raises the member's incarnation without changing its state. */
   restate(row: RowNumber, incarnation: Incarnation, now: Millis): void {
     this.set(row, this.members.state(row), incarnation, now)
   }
 
-  /** It left, or was banned: a tombstone from now on. @param since when that happened */
+  /**
+   * Turns a member that left or was banned into a tombstone.
+   * @param since when it left or was banned
+   */
   bury(row: RowNumber, state: 'left' | 'removed' | 'replaced', since: Millis, now: Millis): void {
     const present = this.members.isPresent(row)
     this.set(row, state, this.members.incarnation(row), now)
@@ -190,7 +193,7 @@ export class Roster {
     this.say(row, state, [])
   }
 
-  /** The member left at a later time than was held: its tombstone takes part in comparisons again. */
+  /** Corrects a tombstone to a later departure time, which includes it in anti-entropy again. */
   redate(row: RowNumber, since: Millis, now: Millis): void {
     this.members.set(row, 'left', this.members.incarnation(row), now)
     this.members.backdate(row, since)
@@ -198,7 +201,9 @@ export class Roster {
     this.silentChanges++
   }
 
-  /** Drops a tombstone that is old enough and that every member has. */
+  /**
+   * Removes a tombstone that has reached the minimum age and that all members have acknowledged.
+   */
   forget(row: RowNumber, now: Millis): void {
     this.parts.store.forget(this.members.identity(row).hostId, now)
     this.parts.rumors.forget(row)
@@ -208,7 +213,6 @@ export class Roster {
     this.parts.counters.add('tombstones.dropped')
   }
 
-  /** Evidence that changes nothing by itself. */
   note(row: RowNumber, kind: string, detail: string, now: Millis): void {
     const { hostId } = this.members.identity(row)
     const by = this.members.identity(SELF).name
@@ -233,7 +237,8 @@ export class Roster {
   }
 
   /**
-   * Gives the member a row. Round trips measured for the former instance of that row are forgotten.
+   * Adds or replaces the member's table entry, and discards the round-trip times of any previous
+   * instance at that index.
    */
   private place(member: KnownMember, now: Millis): RowNumber {
     this.changedAt = now
@@ -260,8 +265,9 @@ export class Roster {
   }
 
   /**
-   * Bans are for ever, so they take no place from others: in time there would be none left for newcomers. A member that
-   * others have taken in gets a place beyond the last: while it is missing, no tombstone is dropped to make one.
+   * Bans are permanent, so they do not count against the member limit; otherwise they would
+   * eventually fill the table. A missing member that other nodes have admitted may exceed the
+   * limit, because no tombstone can be dropped to free a slot while it is missing.
    */
   private hasRoom({ identity, state }: KnownMember): boolean {
     const { members, membersMax } = this
@@ -277,14 +283,14 @@ export class Roster {
     this.remember(row, now)
   }
 
-  /** Another generation of one that was there all the time. */
+  /** Called when a member restarted without being marked down in between. */
   private renewed(row: RowNumber, now: Millis): void {
     this.parts.edges.changed(row, now)
     this.parts.watch.renewed(this.members.identity(row), now)
     this.remember(row, now)
   }
 
-  /** It went down, left or was banned. */
+  /** Called when a member went down, left or was banned. */
   private noLongerPresent(row: RowNumber, now: Millis): void {
     this.parts.edges.changed(row, now)
     this.parts.clocks.gone(this.members.identity(row).hostId)

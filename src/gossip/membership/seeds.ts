@@ -1,4 +1,7 @@
-/** The seed addresses as last resolved, and whether each has answered. */
+/**
+ * Tracks the seed addresses and whether each has responded. Besides configured seeds, the list
+ * holds fallbacks: addresses from a member table that is too old to trust.
+ */
 import type { Address } from '../../base/machine.js'
 import type { Identity, Tag } from '../identity.js'
 import { NO_ROW, SELF, type Members } from '../table/members.js'
@@ -6,33 +9,40 @@ import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
 import type { SeedView } from '../view.js'
 
-/** Seeds kept; further ones are ignored. */
+/** Further seeds are ignored. */
 const SEEDS_MAX = 64
 
 /**
- * So often a lead is tried after somebody has answered. The first to answer may be as lost as this node: after a long
- * outage of all, nodes that asked nobody else stayed apart in small groups.
+ * A fallback is still tried this many times after the first seed responds. That first responder may
+ * be just as isolated, and after a long outage of all nodes the cluster would otherwise stay split
+ * into small groups.
  */
 const LEAD_TRIES = 100
 
-/** A silent seed is told of at the first failure and at every so many later ones. */
+/** An unresponsive seed is reported on its first failure and then at this interval. */
 const SAY_EVERY = 20
 
-/** A seed counts as one of another cluster for so many tries after its last such answer: some may be lost. */
+/**
+ * A seed stays marked as foreign for this many tries after its last such reply, since replies can
+ * be lost.
+ */
 const FOREIGN_TRIES = 8
 
 interface Seed {
   readonly address: Address
-  /** From an old view, not from the configuration. */
+  /** Whether the address comes from a stale member table instead of the configuration. */
   readonly lead: boolean
-  /** A lead to a member that had left: nobody need be there, so it is tried without a word. */
+  /**
+   * Set for the fallback address of a member that had left. No response is expected, so failures
+   * are not reported.
+   */
   readonly hadLeft: boolean
   tries: number
-  /** The instance that answered there, or 0. */
+  /** The instance that last responded at this address, or 0. */
   tag: Tag
-  /** It counts as one of another cluster while `tries` is below this. */
+  /** The seed counts as belonging to another cluster while `tries` is below this. */
   foreignUntil: number
-  /** Whether the last ping was answered by somebody whom this node does not take in. */
+  /** Whether the last ping was acked by a node that this node does not admit. */
   isRefused: boolean
 }
 
@@ -40,13 +50,18 @@ export class Seeds {
   private readonly own: Address
   private readonly members: Members
   private readonly outbox: Outbox
-  /** Bounded: SEEDS_MAX. */
+  /** Bounded by `SEEDS_MAX`. */
   private seeds: Seed[] = []
-  /** Whether any has answered: from then on leads are tried without a word. */
+  /** Whether any seed has responded. From then on, failures of fallbacks are not reported. */
   private isMet = false
-  /** Whether the operator named others than this node: the first to speak may then be a stranger. */
+  /**
+   * Whether seeds other than this node are configured. If so, the first node to make contact may
+   * belong to another cluster.
+   */
   namesOthers = false
-  /** Whether this node is a seed itself, so that others who ask any seed belong to it. */
+  /**
+   * Whether this node is itself a configured seed, so that it accepts nodes that ping it as a seed.
+   */
   namesSelf = false
 
   constructor(own: Address, members: Members, outbox: Outbox) {
@@ -55,7 +70,7 @@ export class Seeds {
     this.outbox = outbox
   }
 
-  /** Replaces the list; what is known of addresses that stay is kept, and so are leads. */
+  /** Replaces the configured seeds. Keeps the fallbacks and the status of unchanged addresses. */
   set(addresses: readonly Address[], unresolved = false): void {
     this.namesSelf = addresses.includes(this.own)
     const wanted = [...new Set(addresses)].filter((address) => address !== this.own)
@@ -68,16 +83,14 @@ export class Seeds {
     this.seeds = [...named, ...leads].slice(0, SEEDS_MAX)
   }
 
-  /**
-   * Adds an address to try that nobody configured: where a member lived according to an old view.
-   */
+  /** Adds the last known address of a member from a stale member table. */
   lead(address: Address, hadLeft = false): void {
     const room = this.seeds.length < SEEDS_MAX && address !== this.own
     if (!room || this.find(address) !== undefined) return
     this.seeds.push({ ...fresh(address), lead: true, hadLeft })
   }
 
-  /** Those with no member behind them at present. */
+  /** Returns the addresses at which no present member has responded. */
   unjoined(): Address[] {
     if (this.seeds.some(({ lead }) => lead)) this.dropKnown()
     return this.seeds.filter((seed) => !this.isJoined(seed)).map((seed) => seed.address)
@@ -97,7 +110,10 @@ export class Seeds {
     for (const each of this.seeds) if (each.lead) each.tries = 0
   }
 
-  /** Somebody answered there whom this node does not take in: it is tried on, and is not silent. */
+  /**
+   * Records an ack from a node that this node does not admit. The seed is retried, but not reported
+   * as unresponsive.
+   */
   refused(address: Address): void {
     const seed = this.find(address)
     if (seed === undefined) return
@@ -136,7 +152,7 @@ export class Seeds {
     return lead && (hadLeft || this.isMet)
   }
 
-  /** Drops the leads at whose addresses members are known by now. */
+  /** Drops fallbacks whose addresses now belong to known members. */
   private dropKnown(): void {
     const { members } = this
     const known = new Set<Address>()
@@ -145,7 +161,7 @@ export class Seeds {
     this.seeds = this.seeds.filter(({ lead, address }) => !lead || !known.has(address))
   }
 
-  /** Whoever answered there last takes part. */
+  /** Whether the instance that last responded at the seed's address is a present member. */
   private isJoined(seed: Seed): boolean {
     const row = this.members.rowOfTag(seed.tag)
     return row !== NO_ROW && this.members.isPresent(row)

@@ -1,11 +1,11 @@
 /**
- * Single pings that wait for one ack: to check a suspect, to verify a verdict, to meet a new
- * member, to reach a seed, and those sent for another node (ping-req). `Gossip` knows what follows from
- * an ack (`contacted`) and from none (`unanswered`). A full probe with relays is in prober.ts.
+ * Tracks single pings that await one ack: final pings to a suspect, verification of a down report,
+ * first contact with a member or seed, and pings on behalf of another node (ping-req). `Gossip`
+ * handles their acks and timeouts. Full probes with relays are in `prober.ts`.
  *
- * Pings that were given up are remembered here too. Their answers may still come, from a member
- * that is slow or a network that is: they prove that it lives, and how long others are to be waited
- * for. Without them no time-out would ever grow, since only answers in time would be measured.
+ * Pings that timed out are remembered too, because a slow member or network may still deliver the
+ * ack. A late ack proves that the member is alive and yields a round-trip sample. Without late
+ * samples the adaptive timeouts could never grow.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -13,32 +13,29 @@ import type { Claim } from '../wire/claim.js'
 import type { Identity, Incarnation, Tag } from '../identity.js'
 import type { RowNumber } from '../table/members.js'
 
-/** Most pings that wait for an answer; beyond, none is sent until some are answered or expire. */
+/** At this limit, no more pings are sent until some are acked or time out. */
 const WAITING_MAX = 1024
 
-/**
- * Most pings that are remembered after their time-out, the newest: enough even when all members go
- * at once.
- */
+/** Only the newest are remembered. Enough even if all members fail at once. */
 const GIVEN_UP_MAX = 256
 
 export type Purpose =
-  /** To a suspect, just before the verdict of this node. */
+  /** A final ping to a suspect, just before this node marks it down. */
   | { readonly kind: 'check'; readonly row: RowNumber }
-  /** By stream: a held line is opened or used, or a new connection tried. */
+  /** A ping over TCP, to open or refresh a liveness connection or to test a new connection. */
   | { readonly kind: 'call'; readonly row: RowNumber }
-  /** One ping before a verdict of others is believed. */
+  /** Verifies another node's down report before accepting it. */
   | { readonly kind: 'verify'; readonly row: RowNumber; readonly claim: Claim }
-  /** To a node known from rumors alone, before it becomes a member. */
+  /** Verifies a node known only from gossip before admitting it. */
   | {
       readonly kind: 'stranger'
       readonly identity: Identity
       readonly incarnation: Incarnation
     }
-  /** To a member that is held down and may be back. */
+  /** Checks whether a down member is back. */
   | { readonly kind: 'revive'; readonly row: RowNumber }
   | { readonly kind: 'seed'; readonly address: Address }
-  /** On behalf of another node, which waits for `relayed` or `nack`. */
+  /** Sent on behalf of another node, which waits for `relayed` or `nack`. */
   | {
       readonly kind: 'ping-req'
       readonly origin: Address
@@ -55,9 +52,9 @@ export interface Contact {
 
 export class Contacts {
   private last: number
-  /** By sequence number; bounded: WAITING_MAX. */
+  /** By sequence number; bounded by `WAITING_MAX`. */
   private readonly waiting = new Map<number, Contact>()
-  /** When each was sent, by its number, the oldest first; bounded: GIVEN_UP_MAX. */
+  /** Send times by sequence number, oldest first; bounded by `GIVEN_UP_MAX`. */
   private readonly givenUp = new Map<number, Millis>()
   private earliest: Millis = NEVER
 
@@ -65,7 +62,7 @@ export class Contacts {
     this.last = random.bits()
   }
 
-  /** Numbers pings and probes alike, so that an answer names one of them. */
+  /** Single pings and probes share one sequence, so that an ack identifies either unambiguously. */
   number(): number {
     this.last = (this.last + 1) >>> 0
     return this.last
@@ -83,7 +80,7 @@ export class Contacts {
     return WAITING_MAX
   }
 
-  /** Opens one; the caller sends the ping with its number. */
+  /** Registers a ping. The caller sends it with the returned sequence number. */
   open(purpose: Purpose, now: Millis, patience: Millis): Contact {
     const contact = { seq: this.number(), purpose, sentAt: now, deadline: now + patience }
     this.waiting.set(contact.seq, contact)
@@ -91,7 +88,7 @@ export class Contacts {
     return contact
   }
 
-  /** Whether this node has sent a ping of this number lately. */
+  /** Whether a ping with this sequence number is pending or timed out recently. */
   isAsked(seq: number): boolean {
     return this.waiting.has(seq) || this.givenUp.has(seq)
   }
@@ -102,7 +99,7 @@ export class Contacts {
     return contact
   }
 
-  /** Takes out those whose time is up, oldest first. */
+  /** Removes and returns the pings that timed out, oldest first. */
   expire(now: Millis): Contact[] {
     if (now < this.earliest) return []
     const expired: Contact[] = []
@@ -118,7 +115,7 @@ export class Contacts {
     return expired
   }
 
-  /** Nobody waits for the answer to a ping any more. */
+  /** Remembers a ping or probe that timed out, so that a late ack can be recognized. */
   giveUp(seq: number, sentAt: Millis): void {
     this.givenUp.set(seq, sentAt)
     if (this.givenUp.size <= GIVEN_UP_MAX) return
@@ -128,14 +125,17 @@ export class Contacts {
     }
   }
 
-  /** A ping that was given up is answered. @returns when it was sent; undefined: there was none */
+  /**
+   * Matches a late ack.
+   * @returns when the ping was sent, or undefined if it is unknown
+   */
   answeredLate(seq: number): Millis | undefined {
     const sentAt = this.givenUp.get(seq)
     this.givenUp.delete(seq)
     return sentAt
   }
 
-  /** This process stood still: each ping has that much longer. */
+  /** Extends every deadline by the length of a pause of this process. */
   shift(by: Millis): void {
     for (const [seq, contact] of this.waiting) {
       this.waiting.set(seq, { ...contact, deadline: contact.deadline + by })

@@ -1,7 +1,8 @@
 /**
- * K observers for every member, as in Rapid: each node observes the K members that follow it in K
- * hash orders. The acks on such an edge are heartbeats for phi-accrual. An order is a hash with a
- * salt, so finding the next member takes one pass over the table and no memory.
+ * Assigns K observers to every member, as in Rapid. Members are arranged on K hash rings, and each
+ * node monitors its successor on each ring (its subjects). Acks from a monitored peer are the
+ * heartbeats for phi accrual. A ring position is a salted hash, so finding the successors takes one
+ * pass over the table and no extra memory.
  */
 import { at, known } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -16,12 +17,12 @@ interface EdgeSettings extends PhiSettings {
   readonly edgePeriod: Millis
 }
 
-/** The subjects are chosen anew so long after a change. */
+/** Monitored peers are reselected this long after a membership change. */
 const CHOOSE_WAIT: Millis = 200
 
 /**
- * A steady probe may come this share of its period early or late, to go along with a round: each
- * waking of an idle process costs more than all that is done in it.
+ * A heartbeat probe may be early or late by this fraction of its period, so that it can coincide
+ * with a regular probe. Waking an idle process costs more than the work itself.
  */
 const SLACK = 1 / 12
 
@@ -29,17 +30,17 @@ interface Edge {
   readonly row: RowNumber
   readonly tag: Tag
   readonly accrual: Accrual
-  /** When the next steady probe is due. */
+  /** When the next heartbeat probe is due. */
   nextAt: Millis
-  /** Whether a steady probe was ever answered. */
+  /** Whether any heartbeat probe has been acked. */
   answered: boolean
 }
 
-/** An edge that has been silent for improbably long. */
+/** A monitored peer whose phi has reached the threshold. */
 interface Silence {
   readonly row: RowNumber
   readonly phi: number
-  /** When it should have been heard from. */
+  /** When its heartbeat was expected. */
   readonly since: Millis
 }
 
@@ -49,26 +50,26 @@ export class Edges {
   private readonly settings: EdgeSettings
   private readonly members: Members
   private readonly random: Random
-  /** Bounded by `edges`: different subjects. */
+  /** Distinct peers; bounded by the number of hash rings. */
   private edges: Edge[] = []
   private chooseAt: Millis = 0
-  /**
-   * How the subjects were chosen: by which tag of this node, and how near the nearest of each order
-   * was.
-   */
+  /** This node's instance ID at the last selection. */
   private chosenBy: Tag = NOBODY
-  /** Bounded by `edges`. */
+  /**
+   * The distance to the successor on each ring at the last selection; bounded by the number of
+   * rings.
+   */
   private least: readonly number[] = []
-  /** The earliest steady probe, slack included. */
+  /** When the earliest heartbeat probe is due, including slack. */
   private earliest: Millis = NEVER
-  /** Until then no silence can have reached `threshold`. */
+  /** No peer's phi can reach the threshold before this time. */
   private quietUntil: Millis = -Infinity
   /**
-   * When the next silence will reach `threshold` if nothing arrives; silences that already have are
-   * reported.
+   * When the next peer's phi will reach the threshold if no heartbeat arrives. Excludes peers that
+   * have already reached it.
    */
   private loudNext: Millis = NEVER
-  /** The phi that was asked for last, and the standard deviations at which phi reaches it. */
+  /** The most recently used phi threshold, and the equivalent number of standard deviations. */
   private threshold = 0
   private deviations = 0
 
@@ -79,19 +80,21 @@ export class Edges {
   }
 
   /**
-   * A member came, went or was renewed. Only where that concerns us are the subjects chosen anew;
-   * many changes at once are one choice.
+   * Called when a member joins, leaves or restarts. Schedules a reselection only if the monitored
+   * peers may change; a burst of changes causes one reselection.
    */
   changed(row: RowNumber, now: Millis): void {
     if (this.chooseAt === NEVER && this.concerns(row)) this.chooseAgain(now)
   }
 
-  /** Many members have changed at once. */
   chooseAgain(now: Millis): void {
     this.chooseAt = Math.min(this.chooseAt, now + CHOOSE_WAIT)
   }
 
-  /** The row is dropped, perhaps before the subjects are chosen anew. */
+  /**
+   * Stops monitoring a member that is dropped from the table, which may happen before the next
+   * reselection.
+   */
   forget(row: RowNumber): void {
     if (!this.observes(row)) return
     this.edges = this.edges.filter((edge) => edge.row !== row)
@@ -102,7 +105,9 @@ export class Edges {
     return this.edgeOf(row)?.accrual
   }
 
-  /** The same list as long as they are the same. */
+  /**
+   * The monitored peers. The array identity stays the same until they are reselected or dropped.
+   */
   get subjects(): readonly { readonly row: RowNumber; readonly tag: Tag }[] {
     return this.edges
   }
@@ -111,12 +116,16 @@ export class Edges {
     return this.edgeOf(row) !== undefined
   }
 
-  /** The subjects whose steady probe is due, in a round those that soon will be too. */
+  /**
+   * Returns the peers whose heartbeat probe is due. During a regular probe round, includes those
+   * that are due within the slack.
+   */
   take(now: Millis, round: boolean): RowNumber[] {
     if (this.chooseAt <= now) this.choose(now)
     const due: RowNumber[] = []
     for (const edge of this.edges) {
-      // The same sum as in wakeAt: rounded otherwise it could be due for ever and never done.
+      // Use the same sum as `wakeAt`. With different rounding a probe could be due forever without
+      // being sent.
       if ((round ? edge.nextAt - this.slack : edge.nextAt + this.slack) > now) continue
       edge.nextAt = now + this.settings.edgePeriod
       due.push(edge.row)
@@ -125,21 +134,21 @@ export class Edges {
     return due
   }
 
-  /** A steady probe was answered. */
+  /** Records the ack of a heartbeat probe. */
   arrive(row: RowNumber, now: Millis): void {
     const edge = this.edgeOf(row)
     if (edge === undefined) return
     if (edge.answered) edge.accrual.arrive(now)
     else edge.accrual.begin(now)
     edge.answered = true
-    // What was seen has changed: a shorter silence may say as much as a longer one did.
+    // The interval statistics changed, so the threshold may now be reached earlier.
     this.quietUntil = Math.min(this.quietUntil, this.loudAt(edge.accrual))
     this.listen(now)
   }
 
   /**
-   * Edges whose silence has reached the threshold. The silence of an earlier instance says nothing
-   * of the one that took its row, until the subjects are chosen anew.
+   * Returns the peers whose phi has reached the threshold. Skips peers that restarted since the
+   * last selection, because the old instance's silence is no evidence against the new one.
    */
   silent(now: Millis, threshold: number): readonly Silence[] {
     if (now < this.quietUntil && threshold === this.threshold) return NOTHING
@@ -154,7 +163,7 @@ export class Edges {
     })
   }
 
-  /** The silence of a subject begins anew: this node could not have heard it. */
+  /** Restarts a peer's silence, because this node was unable to receive its heartbeats. */
   forgive(row: RowNumber, now: Millis): void {
     this.of(row)?.touch(now)
     this.listen(now)
@@ -173,7 +182,7 @@ export class Edges {
     return Math.min(this.chooseAt, this.earliest, this.loudNext)
   }
 
-  /** Plans to look again when the next edge falls silent, if nobody asks before. */
+  /** Schedules a wake-up for the time at which the next peer would reach the phi threshold. */
   private listen(now: Millis): void {
     this.loudNext = NEVER
     if (this.threshold === 0) return
@@ -188,7 +197,7 @@ export class Edges {
     for (const edge of this.edges) this.earliest = Math.min(this.earliest, edge.nextAt + this.slack)
   }
 
-  /** Just before the silence can reach the threshold: 1 ms is more than rounding takes away. */
+  /** Just before phi can reach the threshold. The 1 ms margin covers rounding errors. */
   private loudAt(accrual: Accrual): Millis {
     return accrual.reaches(this.deviations) - 1
   }
@@ -197,7 +206,10 @@ export class Edges {
     return this.settings.edgePeriod * SLACK
   }
 
-  /** Keeps the edges that remain, with their history, and spreads the new ones over a period. */
+  /**
+   * Reselects the monitored peers. Existing peers keep their history, and the first probes of new
+   * ones are spread over one period.
+   */
   private choose(now: Millis): void {
     this.chooseAt = NEVER
     const before = this.edges
@@ -216,7 +228,7 @@ export class Edges {
     this.plan()
   }
 
-  /** A loop, because it is asked with every answer. */
+  /** A plain loop, because this runs for every ack. */
   private edgeOf(row: RowNumber): Edge | undefined {
     for (const edge of this.edges) if (edge.row === row) return edge
     return undefined
@@ -246,23 +258,29 @@ export class Edges {
   }
 }
 
-/** How many orders there are in a cluster of so many present members. */
+/**
+ * The number of hash rings, and thus of observers per member, for a given number of present
+ * members.
+ */
 export function ordersFor(settings: EdgeSettings, present: number): number {
   if (present < settings.edgesThin) return settings.edges
   return Math.max(Math.min(settings.edges, 1), settings.edges - 1)
 }
 
-/** The different present members that follow a member in each order. */
+/** The distinct successors of a member on the hash rings: the peers that it monitors. */
 export function subjectsOf(members: Members, row: RowNumber, orders: number): RowNumber[] {
   return neighbours(members, row, orders, following).rows
 }
 
-/** The different present members that precede a member in each order: those that observe it. */
+/** The distinct predecessors of a member on the hash rings: the peers that monitor it. */
 export function observersOf(members: Members, row: RowNumber, orders: number): RowNumber[] {
   return neighbours(members, row, orders, preceding).rows
 }
 
-/** `observersOf` each present member: a sort for each order takes less than a pass for each member. */
+/**
+ * Computes the observers of every present member. One sort per ring is faster than one table scan
+ * per member.
+ */
 export function allObservers(
   members: Members,
   orders: number,
@@ -317,7 +335,7 @@ function neighbours(
   return { rows: [...new Set(nearest)].filter((found) => found !== NO_ROW), least }
 }
 
-/** In a cluster no larger than the orders everybody observes everybody. */
+/** All other present members. In a very small cluster every member monitors all of these. */
 function presentBut(members: Members, row: RowNumber): RowNumber[] {
   const others: RowNumber[] = []
   for (let other = 0; other < members.end; other++) {
@@ -327,8 +345,8 @@ function presentBut(members: Members, row: RowNumber): RowNumber[] {
 }
 
 /**
- * Where an instance stands in an order. Two hardly ever share a place; observer and subject then
- * both prefer the first row.
+ * An instance's position on a hash ring. Collisions are very rare; observer and subject then both
+ * prefer the lower member index.
  */
 function place(tag: Tag, order: number): number {
   return scramble(scramble(tag % 4294967296, order + 1), Math.floor(tag / 4294967296))

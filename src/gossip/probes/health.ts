@@ -1,18 +1,20 @@
-/** Is it them, or me? How far a node should distrust itself before it accuses others. */
+/**
+ * Estimates whether this node itself is slow or isolated, so that it does not blame healthy members
+ * for its own problems.
+ */
 import type { Millis } from '../../base/machine.js'
 import type { Outbox } from '../outbox.js'
 
 interface HealthSettings {
-  /** The largest score; 0 switches local health off. */
+  /** The maximum score. 0 disables local health awareness. */
   readonly healthMax: number
-  /** How much of the suspicion deadline each point adds. */
+  /** The fraction by which each point of the score extends a suspicion timeout. */
   readonly suspicionStretch: number
 }
 
 /**
- * Local health (Lifeguard, section IV-A): a score of how much this node should distrust itself.
- * Missed nacks, own refutations, isolation and stalls raise it, answered probes lower it, and it
- * lengthens the timeouts.
+ * The local health score (Lifeguard, section IV-A). Missed nacks, having to refute a suspicion,
+ * isolation and pauses raise it; acked probes lower it. A higher score lengthens timeouts.
  */
 export class Health {
   private readonly settings: HealthSettings
@@ -24,7 +26,7 @@ export class Health {
     this.outbox = outbox
   }
 
-  /** 0 (well) to `healthMax`. */
+  /** From 0 (healthy) to `healthMax`. */
   get score(): number {
     return this.current
   }
@@ -33,7 +35,7 @@ export class Health {
     this.move(this.current + by)
   }
 
-  /** A probe was answered. */
+  /** Called when a probe is acked. */
   improve(): void {
     this.move(this.current - 1)
   }
@@ -42,14 +44,15 @@ export class Health {
     this.move(0)
   }
 
-  /** Factor on probe time-outs and on the pace of the round robin. */
+  /** The multiplier for probe timeouts and the probe interval. */
   get stretch(): number {
     return 1 + this.current
   }
 
   /**
-   * Factor on the suspicion deadline. It is 1 in a cluster of up to four, where a dead member is half
-   * of the relays to another: its silence raises the score of a node that is well.
+   * The multiplier for suspicion timeouts. It is 1 in clusters of up to four members, in which one
+   * dead member is half of the available relays and its missing nacks raise the score of a healthy
+   * node.
    */
   suspicionStretch(present: number): number {
     return present <= 4 ? 1 : 1 + this.settings.suspicionStretch * this.current
@@ -64,45 +67,51 @@ export class Health {
 }
 
 /**
- * Whether this node itself is cut off. If no member answers its probes, a failed probe says nothing
- * about its target. Only answers to own probes and refused connections count: a node that can hear
- * but not send is cut off too.
+ * Detects that this node is isolated. If no member responds to its probes, a failed probe is no
+ * evidence against the target. Only replies to its own pings and refused connections count as
+ * connectivity, because a node that can receive but not send is isolated too.
  */
 export class Isolation {
   private readonly cap: Millis
   private lastProof: Millis
 
   /**
-   * @param cap how long failures are put down to isolation; without one the only survivor of three
-   * would never find the others dead
+   * @param cap how long failures are attributed to isolation. Without a limit, the sole survivor of
+   *   three nodes would never mark the others down.
    */
   constructor(cap: Millis, now: Millis) {
     this.cap = cap
     this.lastProof = now
   }
 
-  /** An answer to a ping of ours, or a refusal: our own network works, both ways. */
+  /**
+   * Records a reply to a ping or a refused connection, either of which proves that the network
+   * works in both directions.
+   */
   proved(now: Millis): void {
     this.lastProof = now
   }
 
   // ANCHOR: explains
   /**
-   * Whether a failure of a probe begun at `since` says nothing.
-   * @param present members that take part: with two, nobody else could have answered, so the guard
-   * is off
+   * Whether isolation explains the failure of a probe that started at `since`.
+   * @param present the number of present members. With only two, no third node could have
+   *   responded, so the guard is disabled.
    */
   explains(since: Millis, now: Millis, present: number): boolean {
     return present > 2 && this.lastProof < since && now - this.lastProof <= this.cap
   }
   // ANCHOR_END: explains
 
-  /** Nobody has answered for longer than is put down to isolation: they are taken for gone. */
+  /**
+   * Whether no member has responded for longer than the isolation timeout, so that the others are
+   * presumed to have failed.
+   */
   outlasted(now: Millis): boolean {
     return now - this.lastProof > this.cap
   }
 
-  /** This process stood still: nobody could have answered meanwhile. */
+  /** Discounts a pause of this process, during which it could not receive responses. */
   shift(by: Millis): void {
     this.lastProof += by
   }

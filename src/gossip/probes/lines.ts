@@ -1,21 +1,24 @@
 /**
- * The held lines: one idle TCP connection to each observed member. When a process ends, its
- * operating system closes the connection, and the observers know at once. A line is used now and
- * then, so that no firewall forgets it.
+ * Liveness connections: one idle TCP connection to each monitored peer. When a process exits, its
+ * operating system closes the connection, so its observers notice immediately. Occasional keepalive
+ * pings stop firewalls from dropping the connection.
  */
 import { HELD, NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Tag } from '../identity.js'
 import { NO_ROW, type Members, type RowNumber } from '../table/members.js'
 
-/** Two uses of a line fit into the time that it may be quiet. */
+/** Two keepalives fit within the idle timeout of a held stream. */
 const USED_EVERY: Millis = 0.4 * HELD
 
-/** While a cluster forms the subjects change all the time: only one that lasts is worth a line. */
+/**
+ * Monitored peers change constantly while a cluster forms, so a connection is opened only to a peer
+ * that stays selected this long.
+ */
 const OPENED_AFTER: Millis = 1000
 
 /**
- * A line that broke is opened anew after ANEW, and after twice as long, up to ANEW_MAX, each time
- * it breaks again: agents of earlier builds close what is quiet for 5 s.
+ * Delay before reopening a broken connection. It doubles with each consecutive break, up to the
+ * maximum, because older agents close connections that are idle for 5 s.
  */
 const ANEW: Millis = 30_000
 const ANEW_MAX: Millis = 32 * ANEW
@@ -26,21 +29,21 @@ export interface Subject {
 }
 
 interface Line extends Subject {
-  /** Whether it was ever opened to this instance. */
+  /** Whether a connection to this instance was ever opened. */
   opened: boolean
-  /** When it is to be opened or used. */
+  /** When to open the connection or send the next keepalive. */
   useAt: Millis
-  /** How long it stays closed when it breaks next. */
+  /** The reconnect delay to apply after the next break. */
   anew: Millis
-  /** Whether it broke since it was last opened or used. */
+  /** Whether the connection closed since the last ping on it. */
   broke: boolean
 }
 
 export class Lines {
   private readonly members: Members
-  /** Bounded by the setting `edges`. */
+  /** Bounded by the number of monitored peers. */
   private subjects: readonly Subject[] = []
-  /** One for each subject; bounded likewise. */
+  /** One per monitored peer, and bounded likewise. */
   private lines: Line[] = []
   wakeAt: Millis = NEVER
 
@@ -48,7 +51,7 @@ export class Lines {
     this.members = members
   }
 
-  /** One line to each subject, whoever they are now. */
+  /** Updates the connections to match the currently monitored peers. */
   follow(subjects: readonly Subject[], now: Millis): void {
     if (subjects === this.subjects) return
     const before = this.lines
@@ -61,7 +64,7 @@ export class Lines {
     this.plan()
   }
 
-  /** The subjects whose line is to be opened or used now. */
+  /** Returns the peers whose connection is due to be opened or to get a keepalive. */
   take(now: Millis): RowNumber[] {
     if (now < this.wakeAt) return []
     const due = this.lines.filter(({ useAt }) => useAt <= now)
@@ -76,9 +79,10 @@ export class Lines {
   }
 
   /**
-   * A stream to that address ended. Before a line was opened to the instance that is there now, the stream
-   * was one to an earlier instance, and the news of its end took longer than a restart.
-   * @returns the subject that is there, if the stream was one to it
+   * Handles a closed stream. It is ignored if no connection to the current instance was opened yet:
+   * the stream then belonged to a previous instance, and the notification arrived after the
+   * restart.
+   * @returns the monitored peer at that address, or `NO_ROW`
    */
   broken(address: Address, now: Millis): RowNumber {
     for (const line of this.lines) {

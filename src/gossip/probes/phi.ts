@@ -1,8 +1,8 @@
 /**
- * phi accrual (Hayashibara et al., SRDS 2004): how improbable a silence is, given the intervals
- * seen before. phi = 8 means here: if arrivals are normal with the mean and deviation of the
- * window, a silence this long has a probability of about 10^-7. Both have a floor or prior, so that
- * few or very regular samples make no hair trigger.
+ * The phi accrual failure detector (Hayashibara et al., SRDS 2004). Phi measures how improbable a
+ * silence is, given previous heartbeat intervals. With the approximation used here, phi = 8 means a
+ * probability of about 10^-7 if intervals are normally distributed. The mean has a prior and the
+ * deviation a floor, so that few or very regular samples do not make the detector oversensitive.
  */
 import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
@@ -10,22 +10,22 @@ import { exp, ln } from '../../base/math.js'
 
 const LN10 = 2.302585092994046
 
-/** Larger phi says nothing more, and this is the largest that the wire carries. */
+/** The largest phi that the wire format can carry. Higher values would add no information. */
 export const PHI_MAX = 25.5
 
 /**
- * Marks an accusation with proof: the system of the accused closed a connection and refused new
- * ones. The phi of a silence is never this value.
+ * A reserved value that marks an accusation with crash proof: the member's host closed a connection
+ * and refused new ones. A computed phi never has this value.
  */
 export const PHI_PROVED = 25.4
 
-/** From here on phi of a silence is the largest. */
+/** A computed phi above this is reported as the maximum. */
 const FAR_OUT = 25.3
 
 /**
- * phi of a silence that exceeds the mean by `y` standard deviations: -log10 of the normal
- * distribution's tail, by its logistic approximation (error of the tail below 2e-4; far out phi is
- * high, by an eighth at 8, which it reaches after 5.2 deviations instead of 5.6).
+ * Phi for a silence that exceeds the mean by `y` standard deviations: -log10 of the normal
+ * distribution's tail, using the logistic approximation. The tail's absolute error is below 2e-4.
+ * Far out, phi is overestimated: it reaches 8 at 5.2 deviations instead of 5.6.
  */
 export function phiOf(y: number): number {
   const u = y * (1.5976 + 0.070566 * y * y)
@@ -49,15 +49,14 @@ export function deviationsFor(phi: number): number {
   return high
 }
 
-/** Ticks of a millisecond in the window. */
 const TICKS = 10
 
 /**
- * The last intervals in tenths of a millisecond, with integer sums: incremental and exact, so no
- * negative variance.
+ * A sliding window of heartbeat intervals. Samples are integers in tenths of a millisecond, so the
+ * running sums are exact and the variance is never negative.
  */
 export class Window {
-  /** A ring; bounded by the window's size. */
+  /** A ring buffer; bounded by the window size. */
   private readonly samples: Float64Array
   private next = 0
   private sum = 0
@@ -69,7 +68,7 @@ export class Window {
   }
 
   add(interval: Millis): void {
-    // Up to 94 s the square of a whole number of ticks, 1024 times over, stays an exact integer.
+    // Capped at 94 s, so that the sum of 1024 squared samples remains an exact integer.
     const sample = Math.min(940_000, Math.round(interval * TICKS))
     const former = this.samples[this.next] ?? 0
     this.sum += sample - former
@@ -96,21 +95,21 @@ export interface PhiSettings {
   readonly phiPause: Millis
 }
 
-/** An interval of so many expected ones was an outage, and says nothing about the usual ones. */
+/** An interval this many times the expected one is an outage, and is left out of the statistics. */
 const OUTAGE = 10
 
-/** The arrivals on one steady edge. */
+/** The phi accrual state for one monitored peer. */
 export class Accrual {
   private readonly settings: PhiSettings
   private readonly prior: Millis
   private readonly window: Window
-  /** When the last sign of life came, and the last answer to a steady probe. */
+  /** The times of the last sign of life of any kind, and of the last heartbeat. */
   private lastArrival: Millis
   private lastSteady: Millis
 
   /**
-   * @param prior the interval to expect before any was seen; it counts as two samples
-   * @param apart how far these lie from it, as a share
+   * @param prior the interval to assume before any is measured; added as two samples
+   * @param apart the distance of those samples from the interval, as a fraction of it
    */
   constructor(settings: PhiSettings, prior: Millis, now: Millis, apart = 0.25) {
     this.settings = settings
@@ -122,13 +121,12 @@ export class Accrual {
     this.window.add(prior * (1 + apart))
   }
 
-  /** The first steady answer: what came before was no interval. */
+  /** Records the first heartbeat, which yields no interval sample. */
   begin(now: Millis): void {
     this.lastArrival = now
     this.lastSteady = now
   }
 
-  /** A steady answer arrived. */
   arrive(now: Millis): void {
     const interval = now - this.lastSteady
     this.lastArrival = now
@@ -136,12 +134,12 @@ export class Accrual {
     if (interval > 0 && interval < this.prior * OUTAGE) this.window.add(interval)
   }
 
-  /** The silence ends, by another first-hand sign of life; but that is no steady interval. */
+  /** Records a direct sign of life other than a heartbeat. Adds no interval sample. */
   touch(now: Millis): void {
     this.lastArrival = now
   }
 
-  /** When the next is to be expected. */
+  /** When the next heartbeat is expected. */
   get expectedAt(): Millis {
     return this.lastArrival + this.window.mean
   }
@@ -151,13 +149,15 @@ export class Accrual {
     return phiOf((now - this.expectedAt - this.settings.phiPause) / deviation)
   }
 
-  /** When phi will reach the threshold, if nothing arrives. */
+  /**
+   * When the silence will reach the given number of standard deviations if no heartbeat arrives.
+   */
   reaches(deviations: number): Millis {
     const deviation = Math.max(this.settings.phiFloor, this.window.deviation)
     return this.expectedAt + this.settings.phiPause + deviations * deviation
   }
 
-  /** This process stood still: the silence was ours. */
+  /** Discounts a pause of this process, which is not the peer's silence. */
   shift(by: Millis): void {
     this.lastArrival += by
     this.lastSteady += by

@@ -1,13 +1,12 @@
 /**
- * The cycle of a probe (SWIM section 3.1). In each protocol period this node pings the next member
- * of its round robin. If the ack is later than the round trips seen so far make likely, it asks a
- * few members to ping that one for it (ping-req), and pings once more by TCP. A relay answers with
- * the ack of the member, or with a nack (Lifeguard section IV-A): then the relay at least lives, and
- * the fault is not this node's. If no ack has come by then, the probe has failed; the failure
- * detector decides what that means.
+ * The probe cycle (SWIM section 3.1). In each protocol period this node pings the next member in
+ * round-robin order. If the ack is late compared with measured round-trip times, it sends a
+ * ping-req to a few relays and retries the ping over TCP. A relay forwards the member's ack or
+ * sends a nack (Lifeguard section IV-A), which shows that this node's own network works. If no ack
+ * arrives in time, the probe fails and the failure detector decides what follows.
  *
- * Members that this node observes steadily (`edges.ts`) are pinged beside that at an even pace, for
- * phi. Single pings, whose missing ack has no consequence by itself, wait in `contacts.ts`.
+ * Monitored peers (`edges.ts`) also get heartbeat probes at a fixed interval, for phi accrual.
+ * Single pings without relays are tracked in `contacts.ts`.
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -22,28 +21,27 @@ import type { Health, Isolation } from './health.js'
 import type { Rotation } from './rotation.js'
 import type { RoundTrips } from './round-trip.js'
 
-/** How much of the wait for an indirect answer a relay takes before it says nack. */
+/** A relay sends its nack after this fraction of the indirect probe timeout. */
 const NACK_SHARE = 0.7
 
 /**
- * Largest factor on the probe period of a node that nobody answers. It is above 1, for a node that
- * is only deaf accuses all it probes.
+ * Cap on the probe period multiplier of a node that gets no responses. It is above 1 because a node
+ * that can send but not receive suspects every member that it probes.
  */
 const ALONE = 3
 
-/** How long an answer by stream is waited for. */
 const CALL_WAIT: Millis = 1000
 
-/** Longest wait of a relay, whatever the asking node wants. */
+/** Caps the timeout that the sender of a ping-req may request. */
 const RELAY_MAX: Millis = 60_000
 
 interface ProbeSettings {
   readonly probePeriod: Millis
   readonly relayWait: Millis
   readonly relays: number
-  /** Whether a relay that reaches nobody says so. */
+  /** Whether a relay sends a nack if the target does not respond. */
   readonly nacks: boolean
-  /** Whether a late probe is tried by a stream too. */
+  /** Whether a probe that times out is also retried over TCP. */
   readonly streamPing: boolean
 }
 
@@ -51,20 +49,26 @@ export interface Probe {
   readonly seq: number
   readonly row: RowNumber
   readonly tag: Tag
-  /** A steady one, whose answer is a heartbeat of its edge. */
+  /** Whether the ack counts as a heartbeat of a monitored peer. */
   readonly steady: boolean
-  /** The second in a row, by which a node that distrusts itself makes sure. */
+  /**
+   * Whether this is the second consecutive probe, which a node with degraded local health sends
+   * before suspecting.
+   */
   readonly again: boolean
   readonly startedAt: Millis
   stage: 'direct' | 'indirect'
   deadline: Millis
-  /** Relays asked that have said nothing yet; bounded by `relays`. */
+  /** Relays that have not responded yet; bounded by `relays`. */
   unheard: readonly RowNumber[]
-  /** Its address refused a connection: nobody listens there, and our own network works. */
+  /**
+   * Whether the target refused a connection, which shows that no process listens there and that the
+   * local network works.
+   */
   refused: boolean
 }
 
-/** Who pings, and whether it says in the same message who it is. */
+/** The origin of a received ping. */
 interface Asker {
   readonly to: Address
   readonly via: Channel
@@ -99,8 +103,8 @@ export class Prober {
   private readonly edges: Edges
   private readonly random: Random
   /**
-   * In the order of their beginning: a few, which are looked through faster than a map is asked.
-   * Bounded by the present members, since each is probed once at a time.
+   * Probes in flight, oldest first. There are usually so few that a scan beats a map. Bounded by
+   * the present members, each of which has at most one.
    */
   private probes: Probe[] = []
   private nextPeriod: Millis
@@ -119,9 +123,12 @@ export class Prober {
     this.nextPeriod = now + random.between(0, settings.probePeriod)
   }
 
-  // This node probes.
+  // Outgoing probes.
 
-  /** Begins, widens and gives up the probes that are due. @returns those that failed */
+  /**
+   * Starts due probes and escalates late ones to indirect probes.
+   * @returns the probes that failed
+   */
   wake(now: Millis): readonly Probe[] {
     const failed: Probe[] = []
     for (const probe of this.probes) {
@@ -142,14 +149,14 @@ export class Prober {
     return failed
   }
 
-  /** Probes one member now, unless that is under way. */
+  /** Probes a member now, unless a probe of it is already in flight. */
   probe(row: RowNumber, now: Millis, again = false): void {
     this.begin(row, now, false, again)
   }
 
   /**
-   * Members that are gone are not probed. Their edges stay for a moment, but a probe may outlast
-   * the tombstone, and the row may then be another member's.
+   * Tombstoned members are never probed, although they stay monitored briefly. A probe could
+   * outlive the tombstone, and its index could by then belong to another member.
    */
   private begin(row: RowNumber, now: Millis, steady: boolean, again = false): void {
     if (row === SELF || isGone(this.members.state(row)) || this.isProbing(row)) return
@@ -171,7 +178,7 @@ export class Prober {
     this.post.send({ kind: 'ping', seq, target: tag }, { to: address, via: 'datagram', row })
   }
 
-  /** The ack is late: ping-req. */
+  /** Escalates a probe whose direct ack is late to indirect probes and a TCP ping. */
   private sendPingReq(probe: Probe, now: Millis): void {
     const { seq, row, tag: target } = probe
     const { address } = this.members.identity(row)
@@ -190,9 +197,10 @@ export class Prober {
   }
 
   /**
-   * An ack has come, from the member itself or as the word of a relay.
-   * @param row of the member that has answered, of that tag
-   * @returns whether it was the one that was probed; undefined: no probe has this number
+   * Handles an ack, received directly or through a relay.
+   * @param row the responding member
+   * @returns whether the responder is the probed instance, or undefined if no probe has this
+   *   sequence number
    */
   acked(
     seq: number,
@@ -211,8 +219,8 @@ export class Prober {
   }
 
   /**
-   * A relay could not reach the member either, but the relay was reached.
-   * @returns the member, if the relay was asked for it
+   * Handles a relay's report that it could not reach the target either.
+   * @returns the target, or `NO_ROW` if no nack was expected from this relay
    */
   nacked(seq: number, relay: RowNumber, now: Millis): RowNumber {
     const probe = this.probes[this.placeOf(seq)]
@@ -222,14 +230,17 @@ export class Prober {
     return probe.row
   }
 
-  /** Nobody listens at an address. Relays may still find somebody there, so the probes go on. */
+  /**
+   * Records that an address refused a connection. Probes to it continue, because relays may still
+   * reach the member.
+   */
   refused(address: Address): void {
     for (const probe of this.probes) {
       if (this.members.identity(probe.row).address === address) probe.refused = true
     }
   }
 
-  /** Ends a probe, whatever has come of it. */
+  /** Removes and returns a probe, regardless of its outcome. */
   take(seq: number): Probe | undefined {
     const place = this.placeOf(seq)
     const probe = this.probes[place]
@@ -237,14 +248,17 @@ export class Prober {
     return probe
   }
 
-  /** The member is another instance now, or not probed any more. */
+  /** Cancels the probe of a member that restarted or is no longer probed. */
   forget(row: RowNumber): void {
     if (this.isProbing(row)) this.probes = this.probes.filter((probe) => probe.row !== row)
   }
 
   // Single pings.
 
-  /** One ping to a member, told what is said of it. @returns false when too many are under way */
+  /**
+   * Sends a single ping to a member, including any rumor that it is suspect or down.
+   * @returns false if too many pings are in flight
+   */
   pingOnce(row: RowNumber, purpose: Purpose, now: Millis, patience: Millis): boolean {
     if (this.contacts.full) return false
     const { seq } = this.contacts.open(purpose, now, patience)
@@ -255,7 +269,10 @@ export class Prober {
     return true
   }
 
-  /** One ping by stream alone, on the held one or a new one: where nobody listens, that is refused. */
+  /**
+   * Pings a member over TCP only, on the liveness connection or a new one. The connection is
+   * refused if no process listens.
+   */
   pingByStream(row: RowNumber, now: Millis, on: 'held' | 'new'): void {
     if (this.contacts.full) return
     const { seq } = this.contacts.open({ kind: 'call', row }, now, CALL_WAIT)
@@ -266,8 +283,8 @@ export class Prober {
   }
 
   /**
-   * One ping to somebody not known as a member: says who we are and asks who they are.
-   * @returns false when too many are under way
+   * Pings a node that is not a known member, introducing this node and requesting an introduction.
+   * @returns false if too many pings are in flight
    */
   pingStranger(
     address: Address,
@@ -283,9 +300,12 @@ export class Prober {
     return true
   }
 
-  // Others probe.
+  // Incoming probes.
 
-  /** Acks a ping before anything else is done with it. @param asked the sender does not know us */
+  /**
+   * Acks a ping. Called before the rest of the message is processed.
+   * @param asked whether the sender requested this node's introduction
+   */
   answer(ping: Extract<MessageBody, { kind: 'ping' }>, from: Asker, asked: boolean): void {
     const known = from.row !== NO_ROW
     const mistaken = ping.target !== NOBODY && ping.target !== this.members.ownTag
@@ -297,13 +317,13 @@ export class Prober {
         row: from.row,
         introduce: asked || mistaken,
         whoAreYou: !known && !from.greets,
-        // A member that asks by stream may hold it.
+        // A member that pings over a stream may keep it open as a liveness connection.
         hold: known && from.via === 'stream' ? 'kept' : undefined,
       },
     )
   }
 
-  /** A ping-req: a member asks this node to ping another for it. */
+  /** Pings the target on behalf of the member that sent the ping-req. */
   pingFor(ask: Extract<MessageBody, { kind: 'ping-req' }>, origin: Address, now: Millis): void {
     if (this.contacts.full || ask.address === '') return
     const { seq: originSeq, target } = ask
@@ -313,17 +333,17 @@ export class Prober {
     this.post.send({ kind: 'ping', seq, target }, { to: ask.address, via: 'datagram', row })
   }
 
-  /** Tells whoever asked for a ping that it was answered. */
+  /** Forwards the target's ack to the sender of the ping-req. */
   relayed({ origin, originSeq: seq, target }: PingReq, incarnation: Incarnation): void {
     this.post.send({ kind: 'relayed', seq, target, incarnation }, { to: origin, via: 'datagram' })
   }
 
-  /** Tells whoever asked for a ping that it was not answered in time. */
+  /** Notifies the sender of the ping-req that the target did not respond in time. */
   nack({ origin, originSeq: seq }: PingReq): void {
     if (this.settings.nacks) this.post.send({ kind: 'nack', seq }, { to: origin, via: 'datagram' })
   }
 
-  // When this node has to look again.
+  // Scheduling.
 
   get wakeAt(): Millis {
     let least = Math.min(this.nextPeriod, this.edges.wakeAt)
@@ -335,15 +355,16 @@ export class Prober {
     return this.probes.length
   }
 
-  /** This process stood still: each probe has that much longer. */
+  /** Extends every deadline by the length of a pause of this process. */
   shift(by: Millis): void {
     for (const probe of this.probes) probe.deadline += by
     this.nextPeriod += by
   }
 
   /**
-   * Factor on the probe period. A node that distrusts itself probes slowly; but the last survivor
-   * of many, or a node cut off, would then take minutes to find out.
+   * A node with degraded local health probes more slowly. The slowdown is capped after the
+   * isolation timeout; otherwise a sole survivor or a partitioned node would need minutes to mark
+   * the others down.
    */
   private slowness(now: Millis): number {
     const { stretch } = this.health

@@ -1,18 +1,21 @@
 /**
- * The round-robin order of probes: every member once a cycle, shuffled, a new member at a random
- * place of the rest (SWIM section 4.3). So each member is probed within 2N - 1 periods.
+ * The round-robin probe order (SWIM section 4.3). Each cycle visits every member once in random
+ * order, and a new member gets a random position in the rest of the cycle. Every member is
+ * therefore probed within 2N - 1 periods.
  */
 import type { Random } from '../../base/random.js'
 import { at } from '../../base/assert.js'
 import { SELF, type Members, type RowNumber } from '../table/members.js'
 
-/** Factor by which the list grows when it is full. */
 const GROWTH = 1.5
 
 export class Rotation {
   private readonly members: Members
   private readonly random: Random
-  /** Those still to come in this cycle, from `next` on; bounded: twice the rows of the member table. */
+  /**
+   * The entries from `next` on are still to be probed in this cycle. Bounded by twice the size of
+   * the member table.
+   */
   private order = new Int32Array(0)
   private count = 0
   private next = 0
@@ -22,7 +25,10 @@ export class Rotation {
     this.random = random
   }
 
-  /** Where members come back faster than they are probed they wait for the next cycle, or this one would never end. */
+  /**
+   * Adds a member to the current cycle. If members rejoin faster than they are probed, the excess
+   * waits for the next cycle so that this one ends.
+   */
   add(row: RowNumber): void {
     if (row === SELF || this.count >= 2 * this.members.end) return
     if (this.count === this.order.length) {
@@ -35,8 +41,8 @@ export class Rotation {
 
   // ANCHOR: take
   /**
-   * The next member to probe, or undefined when there is none. Rows that are no longer present fall
-   * out here. Shuffled as it is dealt: each is drawn from those left in the cycle.
+   * Returns the next member to probe, or undefined if there is none. Skips members that are no
+   * longer present. Shuffles lazily, by drawing at random from the rest of the cycle.
    */
   take(): RowNumber | undefined {
     for (let tries = this.count; tries >= 0; tries--) {

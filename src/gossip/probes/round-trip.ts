@@ -1,6 +1,7 @@
 /**
- * Round trips, smoothed (Jacobson 1988), per member and pooled: a probe is late when phi of its
- * silence reaches the threshold given the round trips seen, between a floor and a cap.
+ * Smoothed round-trip times (Jacobson 1988), per member and pooled over all members. A probe times
+ * out when the phi of its delay, given these estimates, reaches the threshold. The timeout is
+ * clamped between a minimum and a maximum.
  */
 import type { Millis } from '../../base/machine.js'
 import { deviationsFor, phiOf } from './phi.js'
@@ -14,35 +15,36 @@ interface RoundTripSettings {
   readonly phiThreshold: number
 }
 
-/** What a new sample counts for in the mean and in the deviation, as Jacobson has it. */
+/** The weights of a new sample in the mean and in the deviation, from Jacobson. */
 const MEAN_GAIN = 1 / 8
 const DEVIATION_GAIN = 1 / 4
-/** Members whose own trips are remembered; the one first measured longest ago is dropped. */
+/** Limit on per-member estimates. The oldest estimate is evicted first. */
 const MEASURED_MAX = 1024
-/** Smallest deviation assumed of round trips: what a scheduler adds on an idle machine. */
+/** The minimum assumed deviation, which covers scheduler jitter on an idle machine. */
 const DEVIATION_FLOOR: Millis = 10
 
-/** By so many deviations most late answers come later than the mean. */
+/** A member's slow responses are assumed to take the mean plus this many deviations. */
 const LATE_DEVIATIONS = 2
 
 /**
- * A single answer counts as no later than so many times the usual, or twice `ackCap`: a process that stood still once,
- * this one or the other, is not always late.
+ * A sample is capped at this multiple of the member's slow response time, or at twice `ackCap` if
+ * that is larger. A single pause of either process should not make the member look permanently
+ * slow.
  */
 const OUTLIER = 4
 
 interface Trip {
   mean: Millis
-  /** Smoothed distance of the samples from the mean. */
+  /** The smoothed absolute deviation from the mean. */
   spread: Millis
 }
 
 export class RoundTrips {
   private readonly settings: RoundTripSettings
   private readonly deviations: number
-  /** In the order of the first measurement; bounded: MEASURED_MAX. */
+  /** In order of first measurement; bounded by `MEASURED_MAX`. */
   private readonly trips = new Map<RowNumber, Trip>()
-  /** When members came back that were not measured since; bounded by the members. */
+  /** Recovery times of members that have not been measured since; bounded by the members. */
   private readonly back = new Map<RowNumber, Millis>()
   private pooledMean = 0
   private pooledSpread = 0
@@ -53,8 +55,8 @@ export class RoundTrips {
   }
 
   /**
-   * A ping was answered. An answer to a ping from before the member came back from being down says how long it was
-   * away, not how late its answers usually are.
+   * Adds a sample from an acked ping. Pings sent before the member came back up are ignored,
+   * because they measure its downtime.
    */
   answered(row: RowNumber, sentAt: Millis, now: Millis): void {
     const backAt = this.back.get(row)
@@ -75,24 +77,26 @@ export class RoundTrips {
     }
   }
 
-  /** Another instance, perhaps elsewhere, has this row now. */
+  /**
+   * Discards the estimate when another instance, possibly on another host, takes over the index.
+   */
   forget(row: RowNumber): void {
     this.trips.delete(row)
     this.back.delete(row)
   }
 
-  /** The member was down and is up again: it is measured anew. */
+  /** Resets the estimate of a member that was down and is up again. */
   returned(row: RowNumber, now: Millis): void {
     this.trips.delete(row)
     this.back.set(row, now)
   }
 
-  /** Smoothed round trip, null before one was measured. */
+  /** The smoothed round-trip time, or null if none has been measured. */
   of(row: RowNumber): Millis | null {
     return this.trips.get(row)?.mean ?? null
   }
 
-  /** How long to wait for a direct answer. */
+  /** How long to wait for a direct ack. */
   patience(row: RowNumber): Millis {
     const { mean, deviation } = this.expected(row)
     if (mean === 0) return this.settings.ackPrior
@@ -101,20 +105,19 @@ export class RoundTrips {
   }
 
   /**
-   * How much longer than `ackCap` an answer of this member can take, because it is behind with its
-   * work: 0 for a member that is not.
+   * Extra time beyond `ackCap` that an overloaded member needs to respond. 0 for a member that
+   * responds normally.
    */
   lag(row: RowNumber): Millis {
     return Math.min(this.settings.lagCap, Math.max(0, this.late(row) - this.settings.ackCap))
   }
 
-  /** phi of an answer that has not come for so long. */
+  /** The phi of an ack that has been outstanding for the given time. */
   phi(row: RowNumber, silence: Millis): number {
     const { mean, deviation } = this.expected(row)
     return phiOf((silence - mean) / deviation)
   }
 
-  /** How late the late answers of this member are. */
   private late(row: RowNumber): Millis {
     const { mean, deviation } = this.expected(row)
     return mean + LATE_DEVIATIONS * deviation

@@ -1,8 +1,9 @@
 /**
- * Reports a change of the live members only once it has settled: a view for applications, and a
- * cut, one event for all that crashed together. Two or three seconds without a new verdict separate
- * cuts as well as Rapid's watermarks do at this pace, and cost no packet (multi-node cut detection:
- * Rapid, ATC 2018).
+ * Debounces membership changes into two events: a view change for applications, and a cut that
+ * groups the members that failed together (multi-node cut detection; Rapid, ATC 2018). Instead of
+ * Rapid's watermarks, a cut ends after two or three seconds without a new failure, which works as
+ * well at this probe rate and needs no packets. For example, five members marked down within two
+ * seconds produce one `cut.detected` event.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { scramble } from '../../base/random.js'
@@ -16,26 +17,29 @@ interface WatchSettings {
   readonly cutQuiet: Millis
 }
 
-/** A view is published at the latest so many quiet windows after its first change. */
+/** A view is published at most this many debounce periods after its first change. */
 const WINDOWS_MAX = 20
-/** A cut waits for open suspicions, as Rapid's does, but no longer than so many of its windows. */
+/** As in Rapid, a cut waits for open suspicions, but for at most this many debounce periods. */
 const CUT_WINDOWS_MAX = 4
 
 /**
- * What became of a member since the last view. A new generation of a member of that view is a
- * change, but no newcomer.
+ * How a member changed since the last view. `renewed` means a new generation of a member that was
+ * in that view.
  */
 type Change = 'joined' | 'renewed' | 'gone'
 
 interface Changed {
   readonly what: Change
-  /** The latest known. */
+  /** The latest known generation. */
   readonly generation: number
-  /** Whether that is another generation than that of the last view, so that coming back is a change. */
+  /**
+   * Whether the generation differs from that in the last view. If so, going down and coming back
+   * still counts as a change.
+   */
   readonly isNew: boolean
 }
 
-/** Names and addresses: bounded by the members. */
+/** Bounded by the members. */
 interface Claims {
   readonly names: Set<string>
   readonly addresses: Set<Address>
@@ -47,14 +51,14 @@ export class Watch {
   private readonly outbox: Outbox
   /** Changes since the last view; bounded by the members. */
   private readonly changes = new Map<HostId, Changed>()
-  /** Verdicts since the last cut; bounded by the members. */
+  /** Members marked down since the last cut; bounded by the members. */
   private readonly fallen = new Map<HostId, Identity>()
-  /** Conflicts told of, by name or address; bounded by the members, cleared when they end. */
+  /** Conflicts already reported, removed once resolved; bounded by the members. */
   private told: Claims = { names: new Set(), addresses: new Set() }
-  /** When the next view is due, which each change puts off, and how far it may be put off. */
+  /** When the next view is due, which each change postpones, and the limit on that postponement. */
   private viewAt: Millis = NEVER
   private viewLatest: Millis = NEVER
-  /** The same of the next cut. */
+  /** When the next cut is due, and the limit on its postponement. */
   private cutAt: Millis = NEVER
   private cutLatest: Millis = NEVER
 
@@ -131,7 +135,7 @@ export class Watch {
     this.outbox.event({ kind: 'cut.detected', id: cutId(members), members })
   }
 
-  /** What newcomers claim for themselves, and what was in conflict before. */
+  /** Returns the names and addresses of newly joined members, plus those already in conflict. */
   private claimsOf(joined: readonly HostId[]): Claims {
     const claims = { names: new Set(this.told.names), addresses: new Set(this.told.addresses) }
     for (const hostId of joined) {
@@ -144,7 +148,9 @@ export class Watch {
     return claims
   }
 
-  /** Reports once that two members claim one name or one address; both stay. */
+  /**
+   * Reports, once, each name or address that several members use. The members stay in the cluster.
+   */
   private findConflicts(claims: Claims): void {
     if (claims.names.size + claims.addresses.size === 0) return
     const byName = new Map<string, HostId[]>()
@@ -168,7 +174,10 @@ export class Watch {
   }
 }
 
-/** @returns undefined for a member that is again as it was in the last view */
+/**
+ * Combines a new change with the pending one.
+ * @returns undefined if they cancel out
+ */
 function sumOf(before: Changed | undefined, what: Change, generation: number): Changed | undefined {
   if (before?.what === 'joined') return what === 'gone' ? undefined : before
   const isNew = what === 'renewed' || before?.isNew === true
@@ -183,14 +192,14 @@ function list(by: Map<string, HostId[]>, claim: string, hostId: HostId): void {
   else known.push(hostId)
 }
 
-/** The claims of more than one host, each with its claimants in order. */
+/** Returns the keys used by more than one host, each with its sorted host IDs. */
 function several(by: ReadonlyMap<string, readonly HostId[]>): [string, HostId[]][] {
   return [...by].flatMap(([claim, hostIds]) =>
     hostIds.length < 2 ? [] : [[claim, [...hostIds].sort()] satisfies [string, HostId[]]],
   )
 }
 
-/** The same for everybody who saw the same instances fall. */
+/** Hashes the failed instances, so that all nodes that saw the same cut compute the same ID. */
 export function cutId(members: readonly Identity[]): string {
   let low = members.length
   let high = ~members.length

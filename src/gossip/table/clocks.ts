@@ -1,6 +1,7 @@
 /**
- * The wall clocks of all members. Each node sends its own with introductions and some pings, so any
- * node can name a wrong clock, and a node whose own clock is wrong uses the median of the others.
+ * Estimates the cluster's wall clock time. Each node sends its clock with introductions and some
+ * pings. Any node can therefore report a skewed clock, and a node whose own clock is skewed uses
+ * the median instead.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { UNSET_BEFORE, type WallTime } from './wall-time.js'
@@ -10,39 +11,42 @@ import type { Outbox } from '../outbox.js'
 import type { ClockView } from '../view.js'
 
 /**
- * Clocks that are further apart than this differ. A message may have waited for seconds in a queue,
- * and clocks that are kept by NTP are within milliseconds.
+ * Clocks further apart than this count as skewed. A message may be queued for seconds, whereas NTP
+ * keeps clocks within milliseconds.
  */
 export const CLOCK_DIFFERS: Millis = 60_000
 
-/** What a clock showed counts for so long. */
 export const FRESH: Millis = 900_000
-/** So many clocks vote on the time: those heard last, right or wrong, so that they are a fair sample. */
+/** The median uses the most recent samples, skewed or not, so that it is unbiased. */
 const SAMPLE = 64
-/** Most clocks remembered: the sample, and earlier ones that differ, which are only named. */
+/** Leaves space for older skewed samples, which are only reported and do not affect the median. */
 const CLOCKS_MAX = 2 * SAMPLE
-/** One of so many pings tells the time: 11 bytes in about ten seconds. */
+/** Costs 11 bytes about every ten seconds. */
 const TOLD_EVERY = 16
-/** After its clock was set by STEP or more a node tells the time with every ping, for so long. */
+/**
+ * After its clock jumps by at least `STEP`, a node includes its clock in every ping for this long.
+ */
 const TOLD_ANEW: Millis = 30_000
 const STEP: Millis = 500
-/** A process that stood still has read the messages that waited for it after so long. */
+/** The time that a process needs after a pause to read its queued messages. */
 const BACKLOG: Millis = 5000
 
 interface Clock {
   readonly identity: Identity
   /**
-   * What the clock showed, less the monotonic time at which that arrived here. A message that was late
-   * makes this too small, so of the last two the larger one counts.
+   * The peer's wall clock minus the local monotonic time on arrival. Message delay makes this too
+   * small, so the larger of the last two values is used.
    */
   readonly offset: number
-  /** The same of the last message alone. */
+  /** The offset from the most recent message alone. */
   readonly last: number
-  /** The same of the time that this member takes from most clocks. */
+  /** The offset of the peer's own estimate of the cluster time. */
   readonly most: number
-  /** What was added to these three since the member was heard, because this machine seemed to have slept. */
+  /**
+   * The amount added to the three offsets since the last message, because this machine seems to
+   * have been suspended.
+   */
   readonly presumed: Millis
-  /** When the member was heard last. */
   readonly at: Millis
   differs: boolean
 }
@@ -54,26 +58,33 @@ function isAlike(one: number, other: number): boolean {
 export class Clocks {
   private readonly wall: WallTime
   private readonly outbox: Pick<Outbox, 'event'>
-  /** By host id, the one heard last at the end; bounded: CLOCKS_MAX. */
+  /** By host ID, most recent last; bounded by `CLOCKS_MAX`. */
   private readonly clocks = new Map<HostId, Clock>()
   private now: Millis = 0
-  /** How far most clocks are ahead of the own one; 0 while they agree with it. */
+  /** How far the median clock is ahead of the local one, or 0 while they agree. */
   private correction: Millis = 0
-  /** Until then every ping tells the time. */
+  /** Until this time, every ping includes the local clock. */
   private anewUntil: Millis = 0
-  /** Until then a message may have waited for so long that the clock of its sender seems to be behind. */
+  /**
+   * Until this time, received clocks are ignored: their messages may have been queued so long that
+   * the senders would seem to be behind.
+   */
   private staleUntil: Millis = -Infinity
   private ownDiffers = false
-  /** Until then every ping asks for the time. */
+  /** Until this time, every ping requests the peer's clock. */
   private asksUntil: Millis = -Infinity
   /**
-   * The own clock was set by so much, and not yet compared with one that was heard since: either it was set wrong, or the
-   * machine slept. A monotonic clock stands still then, and what others showed before seems to be just as wrong.
+   * The size of a local clock jump that no newer sample has explained yet. Either the clock was set
+   * wrongly or the machine was suspended. The monotonic clock stops during suspension, which makes
+   * all older samples seem wrong by the same amount.
    */
   private doubted: Millis | undefined
-  /** How many more of the clocks heard since then speak for a sleep than against it. */
+  /** Samples since the jump that support the suspension theory, minus those that contradict it. */
   private lead = 0
-  /** No clock differs from the own one: one more that agrees changes nothing. */
+  /**
+   * Whether all samples agree with the local clock, so that another agreeing sample needs no
+   * recomputation.
+   */
   private allAgree = true
 
   constructor(wall: WallTime, outbox: Pick<Outbox, 'event'>) {
@@ -85,32 +96,32 @@ export class Clocks {
     this.now = now
   }
 
-  /** Epoch milliseconds by the own clock. */
+  /** The local wall clock, in epoch milliseconds. */
   get shown(): number {
     return this.wall.at(this.now)
   }
 
-  /** Epoch milliseconds by most clocks. */
+  /** The cluster's median time, in epoch milliseconds. */
   get time(): number {
     return this.timeAt(this.now)
   }
 
   /**
-   * Epoch milliseconds by most clocks at a given time. Whole, because it is stored, while monotonic
-   * time has fractions.
+   * The cluster time at a given monotonic time. Rounded to whole milliseconds because it is
+   * persisted.
    */
   timeAt(now: Millis): number {
     return Math.round(this.wall.at(now) + this.correction)
   }
 
-  /** Whether a ping of this number says what the own clock shows. */
+  /** Whether the ping with this sequence number should include the local clock. */
   isTold(sequence: number): boolean {
     return sequence % TOLD_EVERY === 0 || this.now < this.anewUntil
   }
 
   /**
-   * Whether others are to be asked for the time: the own clock made a long step. One answer is not enough, for that clock
-   * may have been set just as wrong.
+   * Whether pings should request the peers' clocks, after a large jump of the local one. One sample
+   * is not enough, because that peer's clock may have been set equally wrong.
    */
   get asks(): boolean {
     return this.now < this.asksUntil
@@ -140,27 +151,28 @@ export class Clocks {
   }
 
   /**
-   * A member takes part no more. A wrong clock loses its vote, or one host on which node after node begins would outvote
-   * all others. A right one keeps it: the own clock may be the wrong one.
+   * Drops a departed member's sample if it is skewed. Otherwise one host that starts node after
+   * node could outvote all others. An agreeing sample is kept, because the local clock may be the
+   * wrong one.
    */
   gone(hostId: HostId): void {
     if (this.clocks.get(hostId)?.differs === true) this.clocks.delete(hostId)
   }
 
   /**
-   * The cluster has no other member any more, so no clock is heard by which those of before would lose their votes. A node
-   * that is only cut off keeps the time that it had from them.
+   * Expires old samples when the cluster has no other members, since no new sample will trigger
+   * that. A node that is merely partitioned keeps its estimate.
    */
   alone(self: Identity): void {
     if (!this.allAgree) this.compare(self)
   }
 
-  /** This process stood still: after a long time, the messages that came meanwhile do not tell the time. */
+  /** After a long pause of this process, ignores the clocks in the queued messages. */
   shift(by: Millis): void {
     this.staleUntil = by > CLOCK_DIFFERS / 2 ? this.now + BACKLOG : this.staleUntil + by
   }
 
-  /** The own clock was set. */
+  /** Handles a change of the local wall clock. */
   set(wall: number, self: Identity): void {
     const step = wall - this.shown
     const until = this.now + TOLD_ANEW
@@ -173,16 +185,20 @@ export class Clocks {
     this.compare(self)
   }
 
-  /** Whether the own clock agrees with half of those heard, or more: a step that led here has set it right. */
+  /**
+   * Whether the local clock agrees with at least half of the samples, in which case a preceding
+   * jump was a correction.
+   */
   private get isNearMost(): boolean {
     const near = [...this.clocks.values()].filter(({ last }) => this.isNear(last))
     return 2 * near.length >= this.clocks.size
   }
 
   /**
-   * Ends the doubt by a clock that was heard before the step, and now again. If it has made the same step, this machine
-   * slept, and so all clocks have.
-   * @param last its offset now
+   * Explains a local clock jump using a peer sampled both before and after it. If the peer's offset
+   * moved by the same amount, this machine was suspended, and the older samples are adjusted to
+   * match.
+   * @param last the peer's new offset
    */
   private decide(before: Clock, last: number): void {
     const step = this.doubted
@@ -194,7 +210,10 @@ export class Clocks {
     for (const clock of this.clocks.values()) if (!this.isNear(clock.last)) this.move(clock, step)
   }
 
-  /** Takes the sleep back once as many clocks have not made the step as have: those were only set just as wrong. */
+  /**
+   * Undoes the suspension adjustment once as many peers contradict it as support it. The
+   * supporters' clocks were then just set equally wrong.
+   */
   private recount(before: Clock, last: number): void {
     if (before.presumed === 0) return
     if (isAlike(last, before.last)) this.lead++
@@ -212,7 +231,7 @@ export class Clocks {
     this.clocks.set(identity.hostId, { ...clock, ...moved })
   }
 
-  /** The clocks that differ from most, this node's own included. */
+  /** Returns the skewed clocks, including the local one. */
   views(self: Identity): ClockView[] {
     const views: ClockView[] = []
     const view = ({ hostId, name }: Identity, ahead: Millis): void => {
@@ -236,7 +255,7 @@ export class Clocks {
     for (const [hostId, { at }] of this.clocks)
       if (this.now - at > FRESH) this.clocks.delete(hostId)
     this.correction = this.median()
-    // Nobody is named for a clock before one was heard again.
+    // After an unexplained jump, report no skew until a peer has been sampled again.
     if (this.doubted !== undefined && this.asks) {
       this.allAgree = false
       return
@@ -255,8 +274,9 @@ export class Clocks {
   }
 
   /**
-   * How far most clocks are ahead of the own one, 0 within CLOCK_DIFFERS. Of two clocks in the
-   * middle the nearer counts: two alone cannot tell which is wrong.
+   * How far the median clock is ahead of the local one, or 0 if within the tolerated skew. With an
+   * even count, the middle value closer to the local clock wins, because two nodes alone cannot
+   * determine which is wrong.
    */
   private median(): Millis {
     const own = this.shown
@@ -277,13 +297,16 @@ export class Clocks {
     )
   }
 
-  /** An address has one vote, however many nodes begin there one after another, and whether or not they are taken in. */
+  /**
+   * Keeps one sample per address, however many nodes start there in succession and whether or not
+   * they are admitted.
+   */
   private dropAt(address: Address): void {
     for (const [hostId, { identity }] of this.clocks)
       if (identity.address === address) this.clocks.delete(hostId)
   }
 
-  /** Forgets the clocks from before the sample, but for the latest that differ. */
+  /** Drops samples that are too old for the median, except for the most recent skewed ones. */
   private dropEarlier(): void {
     const { clocks } = this
     for (const { identity, differs } of [...clocks.values()].slice(0, -SAMPLE))

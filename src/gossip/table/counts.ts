@@ -1,17 +1,16 @@
 /**
- * A column of whole numbers that are nearly always small: four bytes each, and a list of the few
- * that need more.
+ * A growable array of non-negative integers that are almost always small. Each takes four bytes,
+ * and the few larger values go in an overflow map.
  */
 
-/** Stands for a number that is kept aside. */
+/** Marks a slot whose value is in the overflow map. */
 const LARGE = 0xffffffff
 
-/** Factor by which the column grows when it is full. */
 const GROWTH = 1.5
 
 export class Counts {
   private small = new Uint32Array(0)
-  /** Bounded by the rows. */
+  /** Bounded by the length of the column. */
   private large: Map<number, number> | null = null
 
   get(row: number): number {

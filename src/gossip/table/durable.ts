@@ -1,6 +1,6 @@
 /**
- * What gossip stores on disk, as keys and bytes: the node's identity and generation, the members it
- * knew, and the tombstones.
+ * The on-disk format of gossip state: the node's identity and generation, its known members, and
+ * tombstones.
  */
 import { Reader, Writer } from '../../base/bytes.js'
 import { isHostId, type HostId } from '../identity.js'
@@ -9,16 +9,16 @@ import type { KnownMember } from './members.js'
 import { codeOf, states, type MemberState } from '../precedence.js'
 import type { Identity } from '../identity.js'
 
-/** Raised when an older program could not read what a newer one wrote. */
+/** Increment this if older versions can no longer read the stored data. */
 const FORMAT = 1
 
 export const keys = {
-  /** Format, cluster name and host id; written once. */
+  /** The format version, cluster name and host ID. These never change. */
   node: 'node',
   generation: 'generation',
-  /** The highest generation that was given up because a wrong clock had made it. */
+  /** The highest generation abandoned because it came from a wrong clock. */
   outrun: 'outrun',
-  /** Epoch milliseconds of the last time this node was surely running. */
+  /** The last time at which this node was known to be running, in epoch milliseconds. */
   seen: 'seen',
   member: (hostId: HostId): string => `member/${hostId}`,
 } as const
@@ -28,15 +28,15 @@ export interface Remembered {
   readonly identity: Identity
   readonly state: MemberState
   readonly incarnation: number
-  /** Epoch milliseconds of the last change of state. */
+  /** The time of the last state change, in epoch milliseconds. */
   readonly since: number
 }
 
 export interface Restored {
   readonly hostId: HostId
-  /** The last generation, 0 when there was none. */
+  /** The previous generation, or 0 if there was none. */
   readonly generation: number
-  /** The highest one that was given up, 0 when none was. */
+  /** The highest abandoned generation, or 0 if there was none. */
   readonly outrun: number
   readonly seen: number
   readonly members: readonly Remembered[]
@@ -47,14 +47,14 @@ export type Restoring =
   | { readonly kind: 'restored'; readonly restored: Restored }
   /** The data belongs to another cluster. */
   | { readonly kind: 'foreign'; readonly cluster: string }
-  /** Written by a newer program. */
+  /** The data was written by a newer version. */
   | { readonly kind: 'newer'; readonly format: number }
-  /** A value that cannot be what was written. */
+  /** The value under this key is corrupt or missing. */
   | { readonly kind: 'damaged'; readonly key: string }
 
 /**
- * Reads what a host stored. Nothing is changed by it; a value that cannot be read is named, never
- * skipped.
+ * Decodes the persisted gossip state without modifying it. A corrupt value is reported by its key
+ * and never skipped.
  */
 export function restore(stored: ReadonlyMap<string, Uint8Array>, cluster: string): Restoring {
   const node = stored.get(keys.node)
@@ -106,7 +106,7 @@ export function numberBytes(value: number): Uint8Array {
   return out.take()
 }
 
-/** Empty between two members: all nodes of a process share it. */
+/** A scratch writer, shared by all nodes in the process. */
 const remembered = new Writer(1024)
 
 export function rememberedBytes(member: KnownMember, wall: number): Uint8Array {
@@ -128,7 +128,7 @@ function readRemembered(bytes: Uint8Array): Remembered | undefined {
   return { identity, state, incarnation, since }
 }
 
-/** 0 where nothing was stored, undefined where it cannot be read. */
+/** Returns 0 if nothing was stored, and undefined if the value is corrupt. */
 function readStored(bytes: Uint8Array | undefined): number | undefined {
   if (bytes === undefined) return 0
   const from = new Reader(bytes)

@@ -1,21 +1,18 @@
-/**
- * A short history for each member of what was heard and decided about it. `murmur explain` prints
- * it.
- */
+/** A short per-member history of reports and state changes, which `murmur explain` prints. */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../identity.js'
 import type { Evidence } from '../view.js'
 import type { WallTime } from './wall-time.js'
 
-/** Entries kept of one member; the oldest is dropped. */
+/** The limit per member. The oldest entry is dropped first. */
 export const ENTRIES_MAX = 32
-/** Members remembered; the one that was longest without news is dropped. */
+/** The least recently updated member is evicted first. */
 const MEMBERS_MAX = 512
 
 export class EvidenceLog {
   private readonly wall: WallTime
   /**
-   * Bounded: MEMBERS_MAX members of ENTRIES_MAX entries; insertion order is the order of last news.
+   * Least recently updated first. Bounded by `MEMBERS_MAX` members with `ENTRIES_MAX` entries each.
    */
   private readonly logs = new Map<HostId, Evidence[]>()
 

@@ -1,7 +1,7 @@
 /**
- * Which generations are possible. A generation is taken from the wall clock, so one far in the
- * future comes from a wrong clock or from damage. Other nodes refuse it, and a node that finds its
- * own impossible begins a new one by the right time.
+ * Plausibility checks for generations. A generation comes from the wall clock, so one far in the
+ * future indicates a wrong clock or corruption. Peers reject it, and a node that finds its own
+ * generation implausible starts a new one from the corrected time.
  */
 import type { Remembered } from './durable.js'
 import type { Identity } from '../identity.js'
@@ -15,18 +15,21 @@ const YEAR_SECONDS = 366 * 86400
 
 const NONE: readonly Numbered[] = []
 
-/** The median of each table, up to its next change: one message may name thousands whom nobody believes. */
+/**
+ * Caches each table's median until the table changes, because one message may contain thousands of
+ * implausible members.
+ */
 const medians = new WeakMap<
   Members,
   { readonly revision: number; readonly refused: readonly Numbered[]; readonly median: number }
 >()
 
 /**
- * Whether a generation is at most a year beyond the time, one's own generation and the median of
- * all that were met (a wrong clock of one's own must not refuse everybody; Cassandra compares with
- * the own clock alone).
+ * Whether a generation is at most a year ahead of the current time, this node's generation, or the
+ * median of all known generations. Cassandra compares only with the local clock, so a node whose
+ * clock is two years behind would reject every peer. Here the median lets it accept them.
  * @param time epoch milliseconds
- * @param refused those that were met and not believed
+ * @param refused members already rejected as implausible, which count towards the median
  */
 export function isPlausible(
   generation: number,
@@ -49,28 +52,34 @@ function medianOf(members: Members, refused: readonly Numbered[]): number {
   return found
 }
 
-/** Of two generations of a node one that was taken from a clock far ahead is the earlier. */
+/**
+ * Whether generation `a` of a host is older than `b`. A generation from a clock far in the future
+ * counts as older than a plausible one.
+ */
 export function precedes(a: Numbered, b: Numbered, time: number): boolean {
   const latest = Math.floor(time / 1000) + YEAR_SECONDS
   const outrun = a.generation > latest
   return outrun === b.generation > latest ? a.generation < b.generation : outrun
 }
 
-/** Whether the others believe one's own: by the time, and by the median of theirs. */
+/**
+ * Whether peers would accept this node's generation, judging by the time and the median of their
+ * generations.
+ */
 export function isOwnPlausible(members: Members, time: number): boolean {
   const { generation } = members.identity(SELF)
   const seconds = Math.floor(time / 1000)
-  // A clock that was never set proves nothing against a generation.
+  // A clock that was never set is no evidence against a generation.
   if (generation <= seconds + YEAR_SECONDS || time < UNSET_BEFORE) return true
   return generation <= median(generationsOf(members, SELF + 1)) + YEAR_SECONDS
 }
 
 // ANCHOR: first-generation
 /**
- * The first generation of a run: beyond all earlier ones, unless those were taken from a clock that
- * was far ahead: they are given up.
- * @param stored the last one, 0 where there is none
- * @param remembered what an earlier run knew of the others
+ * Chooses the generation at startup. It exceeds the previous one, unless that came from a clock far
+ * in the future and is abandoned.
+ * @param stored the previous generation, or 0 if there was none
+ * @param remembered the members persisted by the previous run
  */
 export function firstGeneration(
   stored: number,
@@ -94,7 +103,7 @@ function generationsOf(members: Members, from: number): number[] {
   return generations
 }
 
-/** The lower one of two in the middle; 0 of none. */
+/** The lower median, or 0 for an empty list. */
 function median(generations: readonly number[]): number {
   const sorted = [...generations].sort((a, b) => a - b)
   return sorted[(sorted.length - 1) >> 1] ?? 0

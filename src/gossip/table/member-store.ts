@@ -1,7 +1,7 @@
 /**
- * Writes the members to disk and repeats a write that was refused or never confirmed. While a
- * tombstone is still being written this node does not acknowledge it: after a crash it would
- * believe the dead member alive.
+ * Persists members, and retries writes that fail or are never confirmed. This node does not
+ * acknowledge a tombstone until it is on disk, because after a crash it would otherwise consider
+ * the departed member alive.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import { keys, rememberedBytes } from './durable.js'
@@ -11,36 +11,34 @@ import type { Outbox } from '../outbox.js'
 import { isGone, isPresent } from '../precedence.js'
 
 /**
- * A refused write is repeated after AGAIN, and after twice as long, up to AGAIN_MAX, each time in a
- * row.
+ * Delay before retrying a failed write. It doubles with each consecutive failure, up to the
+ * maximum.
  */
 const AGAIN: Millis = 1000
 const AGAIN_MAX: Millis = 60_000
 
-/** A write without an answer is repeated after so long: it may have been lost. */
+/** An unconfirmed write is presumed lost and retried after this long. */
 const SILENCE: Millis = 10_000
 
 interface Write {
-  /** The last attempt; its answer alone counts. */
+  /** Identifies the latest attempt. Results of earlier attempts are ignored. */
   readonly ticket: Ticket
-  /** null deletes. */
+  /** Null for a deletion. */
   readonly bytes: Uint8Array | null
-  /** Whether it stores a tombstone. */
   readonly grave: boolean
-  /** When it is repeated, if the last attempt gets no answer. */
+  /** When to retry unless the latest attempt succeeds. */
   readonly dueAt: Millis
 }
 
 export class MemberStore {
   private readonly outbox: Outbox
-  /** By host id, in the order of their attempts; bounded by the table and what it dropped. */
+  /** Pending writes by host ID, in attempt order; bounded by the current and dropped members. */
   private readonly writes = new Map<HostId, Write>()
-  /** The host id that a ticket's write is about; bounded as the writes are. */
+  /** Bounded by the pending writes. */
   private readonly owners = new Map<Ticket, HostId>()
-  /** Tombstones that are not yet on the disk. */
+  /** The number of tombstones that are not on disk yet. */
   private graves = 0
   private earliest: Millis = NEVER
-  /** After how long the next refused write is repeated. */
   private wait = AGAIN
   /** Whether a failure was reported, and no write has succeeded since. */
   private failing = false
@@ -49,7 +47,6 @@ export class MemberStore {
     this.outbox = outbox
   }
 
-  /** Every tombstone is on the disk. */
   get settled(): boolean {
     return this.graves === 0
   }
@@ -58,7 +55,7 @@ export class MemberStore {
     return this.writes.size
   }
 
-  /** @param since wall time of the last change of state */
+  /** @param since the wall clock time of the last state change */
   remember(member: KnownMember, since: number, now: Millis): void {
     const state = isPresent(member.state) ? 'alive' : member.state
     const bytes = rememberedBytes({ ...member, state }, since)
@@ -70,7 +67,7 @@ export class MemberStore {
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
-    // Told once, until a write succeeds.
+    // Report only the first of consecutive failures.
     if (!ok && !this.failing) this.outbox.event({ kind: 'store.failed', key: 'member' })
     this.failing = !ok
     if (ok) this.wait = AGAIN

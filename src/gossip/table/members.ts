@@ -1,6 +1,6 @@
 /**
- * The member table: one row for each host id, with a hash over all rows that two nodes compare. It
- * stores what it is given; row 0 is the node itself.
+ * The member table: one entry per host ID, plus a hash over all entries that nodes compare for
+ * anti-entropy. It is plain storage and applies no protocol rules. Index 0 is this node.
  */
 import { type Random, scramble } from '../../base/random.js'
 import { assert, at, known } from '../../base/assert.js'
@@ -20,10 +20,10 @@ import { codeOf, isGone, states, type MemberState } from '../precedence.js'
 import { Rows } from './rows.js'
 import { TagIndex } from './tag-index.js'
 
-/** The number of a row of the table. */
+/** A member's position in the member table. */
 export type RowNumber = number
 
-/** The row of the node itself. */
+/** The index of this node. */
 export const SELF: RowNumber = 0
 export const NO_ROW: RowNumber = -1
 
@@ -33,19 +33,19 @@ export interface KnownMember {
   readonly incarnation: Incarnation
 }
 
-/** How a row stood. */
+/** A member's state and metadata version at one point in time. */
 export interface Stood extends KnownMember {
   readonly version: number
 }
 
-/** One change of one row; null before it was added, and after it was dropped. */
+/** A change to one entry. `before` is null for an added member, and `after` for a dropped one. */
 export interface TableChange {
   readonly row: RowNumber
   readonly before: Stood | null
   readonly after: Stood | null
 }
 
-/** The member table as other code may read it, and its changes one by one for checkers. */
+/** Read-only access to the member table, plus change tracking for invariant checkers. */
 export type Table = Readonly<
   Pick<
     Members,
@@ -58,53 +58,61 @@ export type Table = Readonly<
 const ALIVE = codeOf('alive')
 const SUSPECT = codeOf('suspect')
 const LEFT = codeOf('left')
-/** A mark beside the state of a row: the row takes no part in comparisons. */
+/** Flag in an entry's state byte that excludes the entry from anti-entropy. */
 const RETIRED = 0x80
-/** The bits of a row's code that are its state. */
+/** The bits of the state byte that hold the state code. */
 const STATE = 0x07
 
 export class Members {
-  /** Live, suspected and down rows and tombstones. */
+  /** The number of entries, including down members and tombstones. */
   size = 0
-  /** Hash of the whole table: the sum of its rows' hashes. */
+  /** The table hash: the sum of the hashes of all entries. */
   digest = 0
-  /** Grows with every change of the digest: what a peer agreed to is named by it. */
+  /**
+   * Incremented whenever the digest changes. Identifies the table version that a peer agreed with.
+   */
   revision = 0
-  /** Copied from row 0, because every packet says them. */
+  /** Cached from this node's entry, because every packet header includes them. */
   ownTag: Tag = NOBODY
   ownIncarnation: Incarnation = 0
-  /** Sums of row hashes by the low byte of the host's own tag. Bounded: 256. */
+  /** Sums of entry hashes, bucketed by the low byte of the host tag. Bounded: 256. */
   readonly buckets = new Uint32Array(BUCKETS)
-  /** Rows by state. Bounded: 6. */
+  /** The number of members in each state. Bounded: 6. */
   private readonly counts = new Int32Array(states.length)
-  /** Rows once used and now free; bounded by the rows ever used. */
+  /** Indexes available for reuse; bounded by the peak table size. */
   private free: RowNumber[] = []
   private top = 0
-  /** Kept for a checker only; bounded: it takes them after each step. */
+  /**
+   * Null unless an invariant checker tracks changes. Bounded, because the checker drains it after
+   * each step.
+   */
   private changes: TableChange[] | null = null
 
-  /** Bounded by twice `membersMax`, and the bans. */
+  /** Bounded by twice `membersMax`, plus the bans. */
   private readonly rows = new Rows()
   private readonly byTag = new TagIndex(this.rows, 'tag')
   private readonly byHost = new TagIndex(this.rows, 'hostTag')
   /**
-   * For each row one more than the revision in which that member last held an equal table, 0 for
-   * none. Kept only while there are tombstones of members that left, which have to be acknowledged.
+   * For each member, 1 + the last revision at which its table hash matched this node's, or 0 if
+   * never. Only needed while there are `left` tombstones to acknowledge.
    */
   private agreements: Counts | null = null
 
-  /** One past the highest row in use: rows below may be free (`has`). */
+  /** One past the highest index ever used. Lower indexes may be free, so check `has`. */
   get end(): RowNumber {
     return this.top
   }
 
-  /** Whether the row is in use. `identity` fails an assertion for any other row, of which the rest has no meaning. */
+  /**
+   * Whether the index is in use. For a free index `identity` fails an assertion, and the other
+   * accessors return meaningless values.
+   */
   has(row: RowNumber): boolean {
     return this.rows.tag(row) !== 0
   }
 
   identity(row: RowNumber): Identity {
-    return known(this.rows.identity(row), 'the member of a row in use')
+    return known(this.rows.identity(row), 'the identity of a member index in use')
   }
 
   state(row: RowNumber): MemberState {
@@ -115,7 +123,7 @@ export class Members {
     return this.rows.incarnation(row)
   }
 
-  /** Highest version up to which its facts are known without a gap. */
+  /** The highest metadata version up to which this node has all of the member's entries. */
   version(row: RowNumber): number {
     return this.rows.version(row)
   }
@@ -124,14 +132,14 @@ export class Members {
     return this.rows.facts(row)
   }
 
-  /** When its state last changed, on the clock of the node. */
+  /** When the member's state last changed, on this node's monotonic clock. */
   since(row: RowNumber): Millis {
     return this.rows.since(row)
   }
 
   tag(row: RowNumber): Tag {
     const tag = this.rows.tag(row)
-    assert(tag !== NOBODY, 'the tag of a row in use')
+    assert(tag !== NOBODY, 'the member index is in use')
     return tag
   }
 
@@ -140,11 +148,11 @@ export class Members {
     return { identity, state: this.state(row), incarnation: this.incarnation(row) }
   }
 
-  /** The member with a host id, and since when it has its state; undefined where there is none. */
+  /** Looks up a member by host ID, with the time of its last state change. */
   memberOf(hostId: HostId): (KnownMember & { readonly since: Millis }) | undefined {
     const row = this.rowOfHost(hostId)
     if (row === NO_ROW) return undefined
-    // Not `...member(row)`: a spread takes far longer than all the rest, and each message comes here.
+    // Avoids an object spread, which would dominate the cost of this per-message call.
     const { identity, state, incarnation } = this.member(row)
     return { identity, state, incarnation, since: this.since(row) }
   }
@@ -159,23 +167,23 @@ export class Members {
     return row === NO_ROW ? undefined : this.state(row)
   }
 
-  /** The row of one instance of a host; NO_ROW for an unknown one. */
+  /** Returns `NO_ROW` if the instance is unknown. */
   rowOfTag(tag: Tag): RowNumber {
     return this.byTag.find(tag)
   }
 
-  /** By the tag of an instance, or of a host, whatever its generation. */
+  /** Looks up either an instance ID or a generation-independent host tag. */
   rowOfTagged(tag: Tag): RowNumber {
     return Math.max(this.byTag.find(tag), this.byHost.find(tag))
   }
 
-  /** The row of a host, in whatever generation; NO_ROW for an unknown one. */
+  /** Finds a host regardless of its generation. Returns `NO_ROW` if it is unknown. */
   rowOfHost(hostId: HostId): RowNumber {
     const row = this.byHost.find(hostTagOf(hostId))
     return row >= 0 && this.identity(row).hostId === hostId ? row : NO_ROW
   }
 
-  /** The row of the host that an identity is of, in whatever generation. */
+  /** Finds the host of an identity, regardless of its generation. */
   rowOf(identity: Identity): RowNumber {
     const same = this.byTag.find(identity.tag)
     if (same >= 0 && this.rows.identity(same) === identity) return same
@@ -187,12 +195,15 @@ export class Members {
     return this.has(row) && this.code(row) <= SUSPECT
   }
 
-  /** Members that take part: alive or suspected, this node included. */
+  /** The number of alive and suspected members, including this node. */
   get present(): number {
     return (this.counts[ALIVE] ?? 0) + (this.counts[SUSPECT] ?? 0)
   }
 
-  /** The same without this node, which takes no part any more once it has announced its end. */
+  /**
+   * The number of present members other than this node, which itself stops being present once it
+   * announces its departure.
+   */
   get presentOthers(): number {
     return this.present - (this.isPresent(SELF) ? 1 : 0)
   }
@@ -201,7 +212,10 @@ export class Members {
     return this.counts[codeOf(state)] ?? 0
   }
 
-  /** Adds a host id not yet known. Gives -1 when another one has its tag, 2^-48 a pair. */
+  /**
+   * Adds a new host. Returns `NO_ROW` if its 48-bit ID collides with another member's (probability
+   * 2^-48 per pair).
+   */
   add(member: KnownMember, now: Millis): RowNumber {
     const { tag, hostTag } = member.identity
     if (this.byHost.find(hostTag) >= 0 || this.byTag.find(tag) >= 0) return NO_ROW
@@ -222,16 +236,19 @@ export class Members {
     return row
   }
 
-  /** Makes room for so many rows in all. */
+  /** Preallocates the indexes for the given total number of members. */
   reserve(rows: number): void {
     this.byTag.reserve(rows)
     this.byHost.reserve(rows)
   }
 
-  /** Takes over another node's table, which has a row for this node; that row becomes the first. */
+  /**
+   * Replaces the contents with a copy of another node's table, which must contain this node. This
+   * node's entry moves to index 0.
+   */
   copy(from: Members): void {
     const row = from.rowOf(this.identity(SELF))
-    assert(row !== NO_ROW, 'a node stands in the table it takes over')
+    assert(row !== NO_ROW, 'the copied table contains this node')
     this.rows.share(from.rows)
     this.byTag.share(from.byTag)
     this.byHost.share(from.byHost)
@@ -242,7 +259,7 @@ export class Members {
     this.size = from.size
     this.top = from.top
     this.revision++
-    // These were by the rows that this table had before.
+    // The agreements refer to the old indexes.
     this.agreements = null
     if (row !== SELF) this.swap(SELF, row)
     this.knowOneself()
@@ -254,9 +271,12 @@ export class Members {
     this.rows.swap(one, other)
   }
 
-  /** A new generation of a known host id takes the row over. */
+  /** Replaces an entry with a new generation of the same host. */
   renew(row: RowNumber, member: KnownMember, now: Millis): void {
-    assert(this.identity(row).hostId === member.identity.hostId, 'renewed by the same host id')
+    assert(
+      this.identity(row).hostId === member.identity.hostId,
+      'a new generation has the same host ID',
+    )
     const before = this.stood(row)
     const hash = this.hash(row)
     this.agreements?.set(row, 0)
@@ -297,12 +317,12 @@ export class Members {
     this.record(row, before)
   }
 
-  /** Dates a change of state that happened before it was heard of. */
+  /** Sets the time of a state change that happened before this node learned of it. */
   backdate(row: RowNumber, since: Millis): void {
     this.rows.setSince(row, since)
   }
 
-  /** Forgets a row: only ever a tombstone that everybody has. */
+  /** Removes an entry, which must be a tombstone that all members have acknowledged. */
   drop(row: RowNumber): void {
     assert(isGone(this.state(row)), 'only tombstones are dropped')
     const before = this.stood(row)
@@ -317,19 +337,19 @@ export class Members {
     this.record(row, before)
   }
 
-  /** From now on changes are kept until they are taken; an agent never asks for it. */
+  /** Starts recording changes for `takeChanges`. Agents never enable this. */
   keepChanges(): void {
     this.changes ??= []
   }
 
-  /** The changes since they were last taken, in order. */
+  /** Returns and clears the recorded changes, in order. */
   takeChanges(): readonly TableChange[] {
     const taken = this.changes ?? []
     if (taken.length > 0) this.changes = []
     return taken
   }
 
-  /** Notes that the member showed the very digest that this table has now. */
+  /** Records that the member reported the same table hash as this node currently has. */
   agree(row: RowNumber): void {
     if (this.count('left') === 0) {
       this.agreements = null
@@ -339,14 +359,17 @@ export class Members {
     this.agreements.set(row, this.revision + 1)
   }
 
-  /** The last revision with somebody who left that the member is known to have held, -1: none. */
+  /**
+   * The last revision at which the member's table was known to match, or -1 if none. Tracked only
+   * while there are `left` tombstones.
+   */
   agreed(row: RowNumber): number {
     return (this.agreements?.get(row) ?? 0) - 1
   }
 
   /**
-   * Takes a tombstone that is past its age out of comparisons: a node that has dropped it then
-   * equals one that has not.
+   * Excludes an old tombstone from the table hash, so that nodes that have dropped it still match
+   * nodes that have not.
    */
   retire(row: RowNumber): void {
     this.account(row, -this.hash(row))
@@ -354,8 +377,8 @@ export class Members {
   }
 
   /**
-   * Puts a row back into comparisons. Whoever changes a row does that: from then on it may differ
-   * from the row of another node, and only a comparison shows it.
+   * Includes an entry in the table hash again. Every modification does this, because the entry may
+   * now differ between nodes and only anti-entropy would reveal that.
    */
   private unretire(row: RowNumber): void {
     this.rows.setCode(row, this.code(row))
@@ -365,7 +388,7 @@ export class Members {
     return (this.rows.code(row) & RETIRED) !== 0
   }
 
-  /** What a row looks like in a comparison: state, and the incarnation while it matters. */
+  /** The member's state and incarnation, packed into one number for anti-entropy. */
   stand(row: RowNumber): number {
     return standOf(this.state(row), this.incarnation(row))
   }
@@ -374,7 +397,7 @@ export class Members {
     return this.rows.bucket(row)
   }
 
-  /** The table's buckets folded to `fold` sums: equal folds of equal tables are equal. */
+  /** Merges the bucket hashes into `fold` sums. Equal tables yield equal results. */
   folded(fold: number): number[] {
     const sums = Array.from({ length: fold }, () => 0)
     this.buckets.forEach((sum, bucket) => {
@@ -384,7 +407,7 @@ export class Members {
     return sums
   }
 
-  /** What a change is told against; costs nothing where nobody keeps changes. */
+  /** Captures an entry for change tracking. Returns null at no cost if tracking is off. */
   private stood(row: RowNumber): Stood | null {
     if (this.changes === null || !this.has(row)) return null
     return { ...this.member(row), version: this.version(row) }
@@ -404,7 +427,7 @@ export class Members {
     return this.rows.code(row) & STATE
   }
 
-  /** The part of a row in the sums: 0 once it is retired. */
+  /** The entry's contribution to the table hash, or 0 if it is retired. */
   private hash(row: RowNumber): number {
     if (this.isRetired(row)) return 0
     const tag = this.tag(row)
@@ -431,25 +454,29 @@ export class Members {
 }
 
 /**
- * A suspicion is local and passes: for a comparison a suspect is alive. Numbers up to STATE are the
- * codes of tombstones; members that are alive or down, with their incarnations, are above it.
+ * Packs state and incarnation into one number for anti-entropy. A suspect counts as alive, because
+ * suspicions are local and transient. Values up to `STATE` are tombstone codes; alive and down
+ * members with their incarnations lie above.
  */
 export function standOf(state: MemberState, incarnation: Incarnation): number {
   if (isGone(state)) return codeOf(state)
   return STATE + 1 + incarnation * 2 + (state === 'down' ? 1 : 0)
 }
 
-/** Rows drawn for each member wanted: if half of them are alive, a search for one fails 1 in 16 times. */
+/**
+ * Random draws per requested member. If half of the entries are alive, picking one fails 1 time in
+ * 16.
+ */
 const DRAWS = 4
 /**
- * A table of at most so many rows is searched as a whole if the draws found too few. That takes long
- * in a larger one, which is searched only if most of its rows are tombstones or down.
+ * If random draws find too few members, a table up to this size is scanned completely. A larger one
+ * is scanned only if most of its entries are not alive.
  */
 const FEW = 64
 
 /**
- * Different live members, at random, without this node and without one other: `count`, or fewer where
- * there are not so many or the draws in a large table were unlucky.
+ * Picks up to `count` distinct alive members at random, excluding this node and one other. May
+ * return fewer if there are not enough, or after unlucky draws in a large table.
  */
 export function choosePresent(
   members: Members,

@@ -1,26 +1,26 @@
 /**
- * Members that take part as far as this node has heard, and that it has not met since it started. Those that an earlier
- * run of this node knew as alive are pinged again and again, so a cluster that restarts while its network is down finds
- * itself again without a seed. While anybody is missing no tombstone is dropped, because a missing member may still
- * take the dead one for alive.
+ * Members that are believed to be present but that this node has not contacted since it started.
+ * Those known from a previous run are pinged repeatedly, so a cluster that restarts during a
+ * network outage can reform without seeds. No tombstone is dropped while any member is missing,
+ * because that member may still consider the departed node alive.
  */
 import type { HostId, Identity, Incarnation } from '../identity.js'
 import { NO_ROW, type Members } from './members.js'
 import type { Stranger } from './strangers.js'
 
-/** Most members remembered from rumors alone; further ones are ignored until they are told of again. */
+/** At this size, members known only from rumors are ignored until they are gossiped again. */
 const TOLD_MAX = 4096
 
 interface Entry extends Stranger {
-  /** Whether an earlier run knew the member, so that this one pings it. */
+  /** True if the member is known from a previous run. */
   readonly isPinged: boolean
 }
 
 export class Missing {
   private readonly members: Members
   /**
-   * By host id; bounded by the members that were stored, and TOLD_MAX. Members that the table holds by now stay here until
-   * `forgetMet` comes to them.
+   * By host ID; bounded by the persisted members plus `TOLD_MAX`. Members that have since entered
+   * the table are removed lazily.
    */
   private readonly entries = new Map<HostId, Entry>()
 
@@ -28,12 +28,12 @@ export class Missing {
     this.members = members
   }
 
-  /** An earlier run knew this member as alive. */
+  /** Adds a member that a previous run persisted as alive. */
   expect({ identity, incarnation }: Omit<Stranger, 'tries'>): void {
     this.entries.set(identity.hostId, { identity, incarnation, tries: 0, isPinged: true })
   }
 
-  /** A rumor says that this member takes part. */
+  /** Adds a member that gossip reports as present. */
   told(identity: Identity, incarnation: Incarnation): void {
     const { hostId, generation } = identity
     const held = this.entries.get(hostId)
@@ -43,7 +43,7 @@ export class Missing {
     this.entries.set(hostId, { identity, incarnation, tries: 0, isPinged })
   }
 
-  /** What is known of a missing member; undefined if the member is not missing. */
+  /** Returns undefined if the member is not missing. */
   find(hostId: HostId): Stranger | undefined {
     return this.isMet(hostId) ? undefined : this.entries.get(hostId)
   }
@@ -52,25 +52,27 @@ export class Missing {
     return this.find(hostId) !== undefined
   }
 
-  /** Whether a member is missing. This is asked with each message, so it ends at the first one. */
+  /**
+   * Whether any member is missing. Runs for every message, so it stops at the first match, pruning
+   * obsolete entries on the way.
+   */
   get any(): boolean {
     if (this.entries.size === 0) return false
     for (const hostId of this.entries.keys()) if (!this.forgetMet(hostId)) return true
     return false
   }
 
-  /** The missing members to ping. */
   list(): Stranger[] {
     for (const hostId of this.entries.keys()) this.forgetMet(hostId)
     return [...this.entries.values()].filter(({ isPinged }) => isPinged)
   }
 
-  /** Forgets a member that this node has met. @returns whether it has */
+  /** @returns whether the entry was removed */
   private forgetMet(hostId: HostId): boolean {
     return this.isMet(hostId) && this.entries.delete(hostId)
   }
 
-  /** Whether the table holds a member, alive or not. */
+  /** Whether the member table contains the host, in any state. */
   private isMet(hostId: HostId): boolean {
     return this.members.rowOfHost(hostId) !== NO_ROW
   }

@@ -1,13 +1,13 @@
 /**
- * A list in pages that several lists share until one of them writes (copy on write): what ten
- * thousand simulated nodes hold alike is held once.
+ * A copy-on-write list of pages. Several lists share a page until one of them writes to it, so data
+ * that is identical across 10,000 simulated nodes is stored once.
  */
 import { known } from '../../base/assert.js'
 
 export abstract class Pages<P> {
-  /** Bounded by what is kept in them. */
+  /** Bounded by the data that the subclass stores. */
   private pages: P[] = []
-  /** Whether no other list has the page; bounded likewise. */
+  /** Whether this list is the only user of each page; bounded by the pages. */
   private owned: boolean[] = []
 
   protected abstract copyOf(page: P): P
@@ -21,12 +21,12 @@ export abstract class Pages<P> {
     this.owned.push(true)
   }
 
-  /** To be read only. */
+  /** Returns a page that may be shared and must not be modified. */
   read(number: number): P | undefined {
     return this.pages[number]
   }
 
-  /** To be written: copied first where another list has it too. */
+  /** Returns a writable page, copying it first if it is shared. */
   write(number: number): P {
     const page = known(this.pages[number], 'a page')
     if (this.owned[number] === true) return page
@@ -36,7 +36,7 @@ export abstract class Pages<P> {
     return copy
   }
 
-  /** Becomes what another list is; from now on neither owns a page. */
+  /** Makes this list a copy of another by sharing all of its pages. */
   share(from: this): void {
     this.pages = from.pages.slice()
     this.owned = this.pages.map(() => false)

@@ -1,22 +1,25 @@
 /**
- * Members that nothing is believed of, because their generation is more than a year ahead of the time:
- * they began with a wrong clock. Each is named to operators until it comes back with a plausible one, or
- * falls silent.
+ * Members that are ignored because their generation is more than a year ahead, which means that
+ * they started with a wrong clock. Each is reported to operators until it returns with a plausible
+ * generation or stops sending.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId, Identity } from '../identity.js'
 import { FRESH } from './clocks.js'
 
-/** Most members remembered as refused; further ones are refused without a report. */
+/** Further members are rejected without being reported. */
 const REFUSED_MAX = 64
 
 export class RefusedMembers {
-  /** One for each host id, and the same list as long as nothing changes; bounded: REFUSED_MAX. */
+  /**
+   * One entry per host ID. The array is replaced on every change, so callers can cache by its
+   * identity. Bounded by `REFUSED_MAX`.
+   */
   list: readonly Identity[] = []
-  /** When each was heard last; bounded likewise. */
+  /** Bounded by `REFUSED_MAX`. */
   private readonly heardAt = new Map<HostId, Millis>()
 
-  /** @returns whether that is news: this generation of the member was not refused before */
+  /** @returns true if this generation of the member was newly added */
   refuse(identity: Identity, now: Millis): boolean {
     const held = this.list.find(({ hostId }) => hostId === identity.hostId)
     if (held === undefined && this.list.length >= REFUSED_MAX) return false
@@ -26,13 +29,12 @@ export class RefusedMembers {
     return true
   }
 
-  /** The member came with a plausible generation. */
   accept({ hostId }: Pick<Identity, 'hostId'>): void {
     if (this.heardAt.delete(hostId))
       this.list = this.list.filter((other) => other.hostId !== hostId)
   }
 
-  /** Forgets those that have not been heard for as long as a clock counts. */
+  /** Removes members that have sent nothing for the lifetime of a clock sample. */
   expire(now: Millis): void {
     for (const [hostId, at] of this.heardAt) if (now - at > FRESH) this.accept({ hostId })
   }

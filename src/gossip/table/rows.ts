@@ -1,17 +1,17 @@
 /**
- * What the member table holds of each row, in pages of rows (about 50 bytes each, for a simulator
- * holds 10^8 of them, and shares those that are alike).
+ * Compact storage for the member table, in copy-on-write pages. An entry takes about 50 bytes,
+ * because the simulator holds up to 10^8 of them and shares identical pages.
  */
 import { noFacts, type Facts } from '../wire/fact-set.js'
 import type { Identity } from '../identity.js'
 import { Pages } from './pages.js'
 
-/** Rows of a page: a page is copied for the first write into it, so it should be short. */
+/** Pages are small because the first write to a shared page copies it. */
 const SHIFT = 6
 const ROWS = 1 << SHIFT
 const PLACE = ROWS - 1
 
-/** The numbers of a row stand side by side. */
+/** The numeric fields of a member are adjacent in one array, at these offsets. */
 const NUMBERS = 4
 const TAG = 0
 const SINCE = 1
@@ -19,7 +19,7 @@ const INCARNATION = 2
 const VERSION = 3
 
 export class Page {
-  /** Bounded, as the next: ROWS. */
+  /** Bounded by the page size. */
   readonly identities: (Identity | undefined)[]
   readonly facts: Facts[] // bounded likewise
   readonly codes: Uint8Array
@@ -48,7 +48,7 @@ export class Rows extends Pages<Page> {
     return this.read(row >> SHIFT)?.facts[row & PLACE] ?? noFacts
   }
 
-  /** State and marks, as the table writes them. */
+  /** The state code and flags, as encoded by the member table. */
   code(row: number): number {
     return this.read(row >> SHIFT)?.codes[row & PLACE] ?? 0
   }
@@ -57,7 +57,7 @@ export class Rows extends Pages<Page> {
     return this.read(row >> SHIFT)?.buckets[row & PLACE] ?? 0
   }
 
-  /** That of its identity, at hand for whoever goes through all rows; 0 where there is none. */
+  /** The instance ID, duplicated from the identity for fast table scans. 0 for a free index. */
   tag(row: number): number {
     return this.number(row, TAG)
   }
@@ -106,7 +106,6 @@ export class Rows extends Pages<Page> {
     this.pageOf(row).numbers[(row & PLACE) * NUMBERS + INCARNATION] = incarnation
   }
 
-  /** Two rows change their places. */
   swap(one: number, other: number): void {
     const [first, second] = [this.taken(one), this.taken(other)]
     this.put(one, second)

@@ -1,16 +1,16 @@
 /**
- * Members that this node knows only from rumors. It pings them first and adds them once they
- * answer, so no rumor can bring back a member that is gone.
+ * Members that this node knows only from gossip. They enter the member table only after acking a
+ * ping, so a stale rumor cannot resurrect a departed member.
  */
 import type { Identity, Incarnation, Tag } from '../identity.js'
 
-/** Most strangers that wait; further ones are dropped, to be heard of again by the next repair. */
+/** Further members are dropped; the next anti-entropy run finds them again. */
 const WAITING_MAX = 4096
 
-/** Pings to strangers under way at once: their answers must fit into a socket's buffer. */
+/** Limited so that the acks fit in the socket's receive buffer. */
 const UNDER_WAY_MAX = 64
 
-/** Unanswered pings after which a stranger is forgotten. */
+/** A member is forgotten after this many unanswered pings. */
 const TRIES_MAX = 8
 
 export interface Stranger {
@@ -21,14 +21,14 @@ export interface Stranger {
 }
 
 interface Heard extends Stranger {
-  /** How often somebody told of it. */
+  /** How many times gossip has mentioned the member. */
   told: number
 }
 
 export class Strangers {
-  /** By tag; bounded: WAITING_MAX. */
+  /** By instance ID; bounded by `WAITING_MAX`. */
   private readonly waiting = new Map<Tag, Heard>()
-  /** Those pinged and not yet answered; bounded: UNDER_WAY_MAX. */
+  /** Members with a ping in flight; bounded by `UNDER_WAY_MAX`. */
   private readonly underWay = new Map<Tag, Heard>()
 
   hear(identity: Identity, incarnation: Incarnation): void {
@@ -40,7 +40,7 @@ export class Strangers {
     this.waiting.set(tag, { identity, incarnation, tries, told })
   }
 
-  /** The next to ping, as many as may be under way at once. */
+  /** Returns the next members to ping, up to the in-flight limit, and marks them as in flight. */
   take(): Stranger[] {
     const taken: Stranger[] = []
     for (const [tag, stranger] of this.waiting) {
@@ -53,8 +53,8 @@ export class Strangers {
   }
 
   /**
-   * The stranger answered, or became known in another way.
-   * @returns how often it was told of before
+   * Removes a member that responded or became known otherwise.
+   * @returns how many times gossip had mentioned it
    */
   met(tag: Tag): number {
     const { told } = this.underWay.get(tag) ?? this.waiting.get(tag) ?? { told: 0 }
@@ -63,7 +63,7 @@ export class Strangers {
     return told
   }
 
-  /** A ping to it went unanswered: it is pinged again, TRIES_MAX times in all. */
+  /** Requeues a member whose ping timed out, until the attempt limit is reached. */
   silent(tag: Tag): void {
     const stranger = this.underWay.get(tag)
     this.underWay.delete(tag)
@@ -71,7 +71,7 @@ export class Strangers {
     this.waiting.set(tag, { ...stranger, tries: stranger.tries + 1 })
   }
 
-  /** Strangers could be pinged now. */
+  /** Whether members are waiting and another ping may be sent. */
   get ready(): boolean {
     return this.waiting.size > 0 && this.underWay.size < UNDER_WAY_MAX
   }

@@ -1,28 +1,29 @@
 /**
- * From a tag to a row of the member table: open addressing with linear probing. A slot holds the
- * row and half of its tag, and the row tells the whole.
+ * A hash index from a 48-bit tag (an instance ID or host tag) to a member index, using open
+ * addressing with linear probing. A slot stores the member index and the tag's low 32 bits; the
+ * full tag is read from the member table.
  */
 import { assert } from '../../base/assert.js'
 import { Pages } from './pages.js'
 
 /**
- * The tags of a row: of the instance, and of its host; 0 for a free row. They stay the same while
- * the index holds the row.
+ * Provides a member's instance ID and host tag, or 0 for a free index. Neither may change while the
+ * member is indexed.
  */
 export interface TaggedRows {
   tag(row: number): number
   hostTag(row: number): number
 }
 
-/** Of four slots so many may be in use, or searches grow long. */
+/** The maximum load factor, in quarters. Above it, probe sequences grow long. */
 const FULL = 3
 
-/** Slots of a page, and of the smallest index. */
+/** A page has 256 slots. */
 const SHIFT = 8
 const PLACE = (1 << SHIFT) - 1
 const SMALLEST = 16
 
-/** A slot: the row plus one, 0 where it is free, and the low half of its tag. */
+/** Each slot holds the member index plus one (0 if free) and the low 32 bits of the tag. */
 export class Slots extends Pages<Int32Array> {
   protected override copyOf(page: Int32Array): Int32Array {
     return page.slice()
@@ -55,12 +56,12 @@ export class TagIndex {
     this.by = by
   }
 
-  /** The row, or -1; nobody has tag 0. */
+  /** Returns the member index, or -1 if the tag is not indexed. No member has tag 0. */
   find(tag: number): number {
     return this.slots.row(this.slotOf(tag))
   }
 
-  /** The tag must be that of the row, and of no other row here. */
+  /** Indexes a member. No other indexed member may have the same tag. */
   add(row: number): void {
     const tag = this.tagOf(row)
     assert(tag > 0, 'a tag is positive')
@@ -86,7 +87,7 @@ export class TagIndex {
     slots.put(gap, -1, 0)
   }
 
-  /** Makes room for so many rows. */
+  /** Grows the index to hold the given number of members. */
   reserve(rows: number): void {
     let size = this.size
     while (rows * 4 > size * FULL) size *= 2
@@ -100,14 +101,17 @@ export class TagIndex {
     }
   }
 
-  /** Becomes what another is; the tags of its rows must be the same here. */
+  /**
+   * Makes this index a copy-on-write copy of another. Both must have the same tags at the same
+   * member indexes.
+   */
   share(from: TagIndex): void {
     this.slots.share(from.slots)
     this.size = from.size
     this.used = from.used
   }
 
-  /** Two rows are about to change their places. */
+  /** Must be called before two members swap their indexes in the table. */
   swap(one: number, other: number): void {
     const [first, second] = [this.tagOf(one), this.tagOf(other)]
     const [here, there] = [this.slotOf(first), this.slotOf(second)]
@@ -120,8 +124,8 @@ export class TagIndex {
   }
 
   /**
-   * The slot of a tag, or the free one where it would go. Halves are compared first, which saves
-   * most looks at the rows.
+   * Returns the tag's slot, or the free slot in which it belongs. Comparing the low bits first
+   * avoids most reads of the member table.
    */
   private slotOf(tag: number): number {
     const { slots } = this
@@ -144,7 +148,7 @@ function slotsOf(size: number): Slots {
   return slots
 }
 
-/** Tags are hashes already: their low 32 bits are as good as random. */
+/** Tags are already hashes, so their low 32 bits need no further mixing. */
 function halfOf(tag: number): number {
   return (tag % 4294967296) | 0
 }

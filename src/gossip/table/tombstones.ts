@@ -1,7 +1,7 @@
 /**
- * When the tombstone of a member that left may be dropped: once it is old enough, and every other
- * member, including those that are down, has acknowledged it. An equal table hash is the
- * acknowledgement, so it costs no packet. A ban is never dropped.
+ * Decides when the tombstone of a member that left may be dropped. It must have reached the minimum
+ * age, and every other member, including down members, must have acknowledged it. A matching table
+ * hash serves as the acknowledgement, so no extra packets are needed. Bans are never dropped.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { Tag } from '../identity.js'
@@ -10,7 +10,7 @@ import { SELF, type Members, type RowNumber } from './members.js'
 import type { Missing } from './missing.js'
 import { isGone } from '../precedence.js'
 
-/** Looks at the tombstones within their least age. */
+/** How many times the tombstones are scanned during one minimum tombstone age. */
 const LOOKS = 60
 
 export class Tombstones {
@@ -19,8 +19,8 @@ export class Tombstones {
   private readonly store: Pick<MemberStore, 'settled'>
   private readonly missing: Pick<Missing, 'any'>
   /**
-   * The revision that first held each tombstone, and whose it is: a member may come back and leave again between
-   * two looks. Bounded by the tombstones of the member table.
+   * The table revision at which each tombstone was first seen. The instance ID is included because
+   * a member may rejoin and leave again between two scans. Bounded by the tombstones in the table.
    */
   private readonly revisions = new Map<
     RowNumber,
@@ -41,8 +41,8 @@ export class Tombstones {
   }
 
   /**
-   * Whether this node can acknowledge tombstones: all of them outlive a crash, and no member of an
-   * earlier run is missing. A missing member may have left, or still hold the dead for alive.
+   * Whether this node may acknowledge tombstones: all of them are on disk, and no member is
+   * missing. A missing member may have left, or may still consider a departed node alive.
    */
   get settled(): boolean {
     return this.store.settled && !this.missing.any
@@ -56,14 +56,18 @@ export class Tombstones {
   }
 
   /**
-   * A member left at a time. Its tombstone is taken out of comparisons at the same age everywhere: if each node waited for
-   * its next look, their tables would differ until the last one has looked.
+   * Schedules a scan for the moment at which a tombstone reaches the minimum age, so that all nodes
+   * retire it together. With periodic scans alone, the tables would differ until the last node had
+   * scanned.
    */
   expect(since: Millis, now: Millis): void {
     this.nextAt = Math.min(this.nextAt, Math.max(now, since + this.floor))
   }
 
-  /** The tombstones that may be dropped now; those past the floor are taken out of comparisons. */
+  /**
+   * Retires the tombstones that have reached the minimum age, and returns those that may be dropped
+   * now.
+   */
   take(now: Millis): RowNumber[] {
     if (now < this.nextAt) return []
     this.nextAt = now + this.period
@@ -87,7 +91,7 @@ export class Tombstones {
     const { revision } = known?.tag === tag ? known : this.members
     if (known?.tag !== tag) this.revisions.set(row, { tag, revision })
     const buried = this.members.since(row)
-    // The same sum as in `expect`: rounded otherwise it could be due for ever.
+    // Use the same sum as `expect`. With different rounding the scan could be due forever.
     if (now < buried + this.floor) {
       this.expect(buried, now)
       return false

@@ -1,12 +1,15 @@
-/** The wall clock of this node, carried on by its monotonic clock. */
+/** Derives this node's wall clock time from its monotonic clock. */
 import type { Millis } from '../../base/machine.js'
 
-/** Epoch milliseconds. No cluster is older, so a clock that shows an earlier time was never set. */
+/**
+ * In epoch milliseconds. No cluster is older than this, so a clock that shows an earlier time was
+ * never set.
+ */
 export const UNSET_BEFORE = 1_600_000_000_000
 
 /**
- * Wall time as the host said it last, carried on by the monotonic clock. The host says it at the
- * start, and whenever its clock was set.
+ * The wall clock time last reported by the host, advanced by the monotonic clock. The host reports
+ * it at startup and whenever its clock is set.
  */
 export class WallTime {
   private offset: number
@@ -20,12 +23,12 @@ export class WallTime {
     this.offset = wall - now
   }
 
-  /** Epoch milliseconds, whole. */
+  /** Converts a monotonic time to whole epoch milliseconds. */
   at(now: Millis): number {
     return Math.round(this.offset + now)
   }
 
-  /** The monotonic time of a wall time. */
+  /** Converts epoch milliseconds to a monotonic time. */
   monotonic(wall: number): Millis {
     return wall - this.offset
   }

@@ -1,6 +1,7 @@
 /**
- * What a node says about another, and its bytes: a claim about a known member (8 bytes and 7 for
- * each accuser), an introduction of one that may be unknown, and facts.
+ * The types and wire format of rumors: a state update about a known member (8 bytes plus 7 per
+ * accuser), an introduction with a member's full identity, a metadata entry, and a metadata version
+ * notice.
  */
 import { at } from '../../base/assert.js'
 import { readAddress, writeAddress } from '../../base/address.js'
@@ -19,20 +20,19 @@ import { Imprints } from './imprints.js'
 import { codeOf, isGone, states, type MemberState } from '../precedence.js'
 
 /**
- * Largest incarnation, generation or version believed; what lies beyond is junk, so that nothing
- * ever wraps.
+ * Exclusive upper bound for incarnations, generations and versions. Larger values are rejected as
+ * malformed, so counters never overflow.
  */
 export const NUMBER_LIMIT = 2 ** 48
 
-/** Most accusers carried in a claim: enough for every confirmation that counts. */
+/** Enough accusers for every confirmation that can shorten a suspicion. */
 export const ACCUSERS_MAX = 4
 
-/** Largest value of one fact, in bytes. */
 export const VALUE_MAX = 32768
 
 export interface Accusation {
   readonly by: Tag
-  /** phi of the silence as the accuser saw it, 0..25.5 in steps of 0.1, or PHI_PROVED. */
+  /** The phi that the accuser observed, from 0 to 25.5 in steps of 0.1, or `PHI_PROVED`. */
   readonly phi: number
 }
 
@@ -49,22 +49,28 @@ export interface MemberIntroduction {
   readonly identity: Identity
   readonly state: MemberState
   readonly incarnation: Incarnation
-  /** Seconds since it left or was banned; 0 for the others. */
+  /** Seconds since the member left or was banned; 0 in other states. */
   readonly age: number
 }
 
 export interface FactClaim {
   readonly kind: 'fact'
   readonly about: Tag
-  /** The version of the fact before it in version order: who knows that one has no gap. */
+  /**
+   * The version of the preceding entry. A receiver that has this version can apply the entry
+   * without a gap.
+   */
   readonly after: number
   readonly version: number
   readonly key: string
-  /** null: deleted. */
+  /** Null if the entry was deleted. */
   readonly value: Uint8Array | null
 }
 
-/** Says that facts up to this version exist; they are to be pulled. */
+/**
+ * Announces a member's latest metadata version, so that receivers that are behind can fetch the
+ * entries.
+ */
 export interface VersionClaim {
   readonly kind: 'version'
   readonly about: Tag
@@ -85,8 +91,8 @@ export function claimOf(
 }
 
 /**
- * The first byte of a rumor has its form in the top two bits, the state in the lowest three, and
- * between them the number of accusers, or the mark of a deleted fact.
+ * A rumor's first byte has its type in the top two bits and the member state in the lowest three.
+ * The bits between hold the number of accusers, or the flag for a deleted metadata entry.
  */
 const FORM = { claim: 0x00, introduction: 0x40, fact: 0x80, version: 0xc0 } as const
 const FORM_MASK = 0xc0
@@ -141,9 +147,9 @@ function writeFact(out: Writer, rumor: FactClaim): void {
 
 const facts = new Imprints((from) => readFact(from, false), 2)
 
-/** Identities never change: their bytes are made once. Entries go with their identities. */
+/** Identities are immutable, so each is encoded only once. */
 const encoded = new WeakMap<Identity, Uint8Array>()
-/** The bytes that identities were read from, so that these need not be made. */
+/** The bytes from which each identity was decoded, kept to avoid re-encoding it. */
 const origins = new WeakMap<Identity, Uint8Array>()
 const scratch = new Writer(512)
 
@@ -176,7 +182,7 @@ function encodeIdentity(identity: Identity): Uint8Array {
   return out.take()
 }
 
-/** One rumor; a state or number that cannot be fails the reader. */
+/** Reads one rumor. An invalid state or number marks the reader as failed. */
 export function readRumor(from: Reader, recall?: Recall): Rumor {
   const first = from.u8()
   switch (first & FORM_MASK) {
@@ -226,7 +232,7 @@ function readFact(from: Reader, deleted: boolean): FactClaim {
   return { kind: 'fact', about, after, version, key, value }
 }
 
-/** Gives the identity of an instance that is known already, so that its text need not be read. */
+/** Looks up the identity of a known instance, so that the decoder can skip parsing it. */
 export type Recall = (tag: Tag) => Identity | undefined
 
 export function readIdentity(from: Reader, recall: Recall = () => undefined): Identity {
@@ -241,7 +247,8 @@ function readNewIdentity(from: Reader, recall: Recall = () => undefined): Identi
   const words = [from.u32(), from.u32(), from.u32(), from.u32()] as const
   const generation = readNumber(from)
   const held = recall(tagOfWords(words, generation))
-  // A copy of a data directory may have begun in the same second, with the same tag at another address.
+  // Compare the bytes: an agent with a copied data directory that started in the same second has
+  // the same instance ID but another address.
   if (held !== undefined && from.skipSame(bytesHeld(held).subarray(left - from.left))) return held
   const hostId = hostIdFromWords(...words)
   const address = readAddress(from)
@@ -257,7 +264,7 @@ function readNewIdentity(from: Reader, recall: Recall = () => undefined): Identi
   return identity
 }
 
-/** An identity as it stands in messages. */
+/** Returns the wire encoding of an identity, from a cache if possible. */
 function bytesHeld(identity: Identity): Uint8Array {
   return origins.get(identity) ?? encoded.get(identity) ?? encodeIdentity(identity)
 }
@@ -268,7 +275,7 @@ function readState(from: Reader, first: number): MemberState {
   return state ?? 'alive'
 }
 
-/** An incarnation, generation or version; one that is beyond belief fails the reader. */
+/** Reads an incarnation, generation or version. A value out of range marks the reader as failed. */
 export function readNumber(from: Reader): number {
   const value = from.varint()
   return value < NUMBER_LIMIT ? value : from.fail()

@@ -1,18 +1,25 @@
 /**
- * Which cluster this node belongs to: its name, and the id of its ring once there is one. Every
- * packet carries 16 bits of both, and every introduction carries both in full. Nodes of two rings
- * never merge, even under one name. A node without a ring takes the first one that it hears of from those
- * whom its operator named, until that has been silent for a while: its members may have left it for another one.
+ * The cluster that this node belongs to: its name and, once there is a ring, the ring ID. Every
+ * packet carries a 16-bit hash of each, and introductions carry both as text. Nodes of different
+ * rings never merge, even if the cluster name is the same. A node without a ring tentatively adopts
+ * the first ring that it sees through its seeds. It may switch after that ring has been silent for
+ * a while, since the members may have moved to another one.
  */
 import type { Millis } from '../../base/machine.js'
 import type { Message } from './message.js'
 import { clusterTag } from './codec.js'
 
-/** A mark has 16 bits of the name above, and 16 of the id of the ring below. */
+/**
+ * A cluster fingerprint has the name's hash in its upper 16 bits and the ring ID's hash in its
+ * lower 16.
+ */
 const HALF = 0x10000
-/** Digits of an id that are told and compared: 64 bits. */
+/** Only this many hex digits (64 bits) of a ring ID are sent and compared. */
 const ID_DIGITS = 16
-/** After so long without a word of the ring that it heard of, a node without a ring takes another one. */
+/**
+ * A node without a ring may adopt another one after this long without a message from its tentative
+ * ring.
+ */
 const SILENT: Millis = 10_000
 
 type Told = Pick<Message, 'cluster' | 'clusterName' | 'clusterId'>
@@ -20,9 +27,12 @@ type Told = Pick<Message, 'cluster' | 'clusterName' | 'clusterId'>
 export class ClusterIdentity {
   readonly name: string
   private own = ''
-  /** What stands in the head of every packet. */
+  /** The hash of cluster name and ring ID that every packet header carries. */
   mark: number
-  /** Mark of the ring that a node without one heard of, and when it last did; 0 before that. */
+  /**
+   * The hash of the ring that this node tentatively adopted (0 if none), and when its last message
+   * arrived.
+   */
   private heard = 0
   private heardAt: Millis = 0
 
@@ -31,7 +41,7 @@ export class ClusterIdentity {
     this.mark = markOf(name)
   }
 
-  /** The first digits of the id of its ring; '' before there is one. */
+  /** The leading digits of the ring ID, or '' if there is no ring yet. */
   get id(): string {
     return this.own
   }
@@ -47,8 +57,8 @@ export class ClusterIdentity {
   }
 
   /**
-   * Whether a message is of another cluster, or of another ring of the same name: nothing in it is
-   * read. A node without a ring remembers the one that a message names.
+   * Whether a message comes from another cluster, or another ring with the same name, and must be
+   * ignored. As a side effect, a node without a ring may tentatively adopt the sender's ring.
    */
   isForeign({ cluster, clusterName, clusterId }: Told, now: Millis): boolean {
     if (Math.floor(cluster / HALF) !== Math.floor(this.mark / HALF)) return true
@@ -63,28 +73,30 @@ export class ClusterIdentity {
     return false
   }
 
-  /** Whether a message names a ring of our name, while this node has none, and has heard of no ring or another one. */
+  /**
+   * Whether this node has no ring and the message comes from a ring of the same cluster name other
+   * than the tentative one.
+   */
   isNews({ cluster }: Pick<Told, 'cluster'>): boolean {
     if (this.own !== '' || cluster <= this.mark || cluster >= this.mark + HALF) return false
     return cluster % HALF !== this.heard
   }
 
   /**
-   * Whether the sender has no ring yet while this node has one: it may have heard of members of
-   * other rings.
+   * Whether this node has a ring but the sender does not. Such a sender may carry gossip from other
+   * rings.
    */
   isNewcomer({ cluster }: Told): boolean {
     return this.own !== '' && cluster % HALF === 0
   }
 }
 
-/** @param id '' before there is a ring, which is marked by 0 */
+/** @param id the ring ID, or '' if there is no ring yet, which is encoded as 0 */
 export function markOf(name: string, id = ''): number {
   const ring = id === '' ? 0 : Math.max(1, folded(id))
   return folded(name) * HALF + ring
 }
 
-/** 16 bits of a text. */
 function folded(text: string): number {
   const hash = clusterTag(text)
   return (hash >>> 16) ^ (hash & 0xffff)

@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes messages: a header of 17 bytes (version, kind, cluster, sender, incarnation,
- * hash of the member table), a body of fixed shape and optional sections. `decode` never throws:
- * junk is a value. It skips unknown sections, so a later version may add some.
+ * The gossip wire format: a 17-byte header (version, kind, cluster, sender, incarnation, member
+ * table hash), a fixed body for each kind, and optional sections. Decoding never throws; malformed
+ * input yields a failure value. Unknown sections are skipped, so later versions can add more.
  */
 import { readAddress, writeAddress } from '../../base/address.js'
 import { Reader, type Writer } from '../../base/bytes.js'
@@ -17,16 +17,19 @@ import type {
   Want,
 } from './message.js'
 
-/** This version is written; it and the one before it are read. */
+/** The version that is written. This version and the previous one are accepted. */
 export const WIRE_VERSION = 1
 
-/** Most rows or wants that are read from one message; a node sends fewer, since its frames have 64 KiB at most. */
+/**
+ * Limit on the list items read from one section. Nodes send fewer, because their frames are at most
+ * 64 KiB.
+ */
 const LIST_MAX = 65536
 
-/** A table is folded to 1..256 buckets. */
+/** Anti-entropy hashes the member table into a power-of-two number of buckets, up to this. */
 export const BUCKETS = 256
 
-/** By their codes on the wire: a new kind goes to the end. */
+/** Indexed by wire code, so new kinds must be added at the end. */
 const KINDS = [
   'ping',
   'ack',
@@ -38,11 +41,11 @@ const KINDS = [
   'foreign',
 ] as const satisfies readonly MessageBody['kind'][]
 
-/** Flags beside the kind, in the second byte. */
+/** Flags that share the second header byte with the message kind. */
 const WHO_ARE_YOU = 0x10
 const UNSETTLED = 0x20
 
-/** A section begins with its kind in one byte and its length in three. */
+/** A section header is one byte for the kind and three for the length. */
 const KIND_SHIFT = 24
 const LENGTH_MASK = 0xffffff
 
@@ -93,14 +96,17 @@ function writeBody(out: Writer, body: MessageBody): void {
   }
 }
 
-/** Opens a section; what is written until `closeSection` belongs to it. */
+/**
+ * Starts a section.
+ * @returns its offset, to pass to `closeSection`
+ */
 export function openSection(out: Writer, section: number): number {
   const mark = out.length
   out.u32(section << KIND_SHIFT)
   return mark
 }
 
-/** Notes the length, or takes the section back when nothing was put into it. */
+/** Fills in the section's length, or removes the section if it is empty. */
 export function closeSection(out: Writer, mark: number): void {
   const size = out.length - mark - 4
   if (size <= 0) return out.rewind(mark)
@@ -126,9 +132,9 @@ export function writeWant(out: Writer, want: Want): void {
 const NOTHING: readonly never[] = []
 
 /**
- * What arrived, or why it is junk. Never throws.
- * @param limit the largest message taken for sane, in bytes
- * @param recall instances that are known already: their words are not read again
+ * Decodes a message, or returns the reason why it is invalid. Never throws.
+ * @param limit the maximum accepted message size
+ * @param recall looks up known identities, which then need not be parsed
  */
 export function decode(bytes: Uint8Array, limit: number, recall?: Recall): Message | Junk {
   if (bytes.length > limit) return junk('oversized')
@@ -165,7 +171,7 @@ export function decode(bytes: Uint8Array, limit: number, recall?: Recall): Messa
   return readSections(from, message, recall) ? message : junk('malformed')
 }
 
-/** What the sections of a message fill in. */
+/** The message fields that come from optional sections. */
 interface Sections {
   clusterName: string
   clusterId: string
@@ -202,7 +208,7 @@ function readBody(from: Reader, kind: MessageBody['kind']): MessageBody {
   }
 }
 
-/** @returns whether all could be read */
+/** @returns whether all sections were well-formed */
 function readSections(from: Reader, into: Sections, recall?: Recall): boolean {
   while (from.left > 0 && !from.failed) {
     const mark = from.u32()
@@ -238,7 +244,9 @@ function readSection(from: Reader, section: number, into: Sections, recall?: Rec
   }
 }
 
-/** As `readList`, but the one that every packet takes: kept apart so that it stays fast. */
+/**
+ * A specialized version of `readList`, kept separate because it is on the hot path of every packet.
+ */
 function readRumors(from: Reader, recall?: Recall): Rumor[] {
   const rumors: Rumor[] = []
   while (from.left > 0) rumors.push(readRumor(from, recall))
@@ -271,7 +279,10 @@ function isFold(count: number): boolean {
   return count >= 1 && count <= BUCKETS && (count & (count - 1)) === 0
 }
 
-/** Larger than any incarnation, because it holds one and the state. */
+/**
+ * The packed value combines incarnation and state, so its limit is higher than that of an
+ * incarnation.
+ */
 function readStand(from: Reader): number {
   const value = from.varint()
   return value < NUMBER_LIMIT * 4 ? value : from.fail()
@@ -281,7 +292,7 @@ function junk(reason: JunkReason): Junk {
   return { kind: 'junk', reason }
 }
 
-/** 32 bits that stand for a name or an id (FNV-1a; not a secret, only a mark). */
+/** The 32-bit FNV-1a hash of a string. Not cryptographic. */
 export function clusterTag(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)

@@ -1,7 +1,7 @@
 /**
- * The facts one node publishes about itself, as an immutable set ordered by version: each key once,
- * with the version that last set it. What lies between two neighbours was superseded, so a set
- * knows no gaps (scuttlebutt; van Renesse et al., LADIS 2008).
+ * One node's metadata as an immutable list in version order. Each key appears once, with the
+ * version that last set it. Versions missing between two entries were overwritten, so they are not
+ * gaps (Scuttlebutt; van Renesse et al., LADIS 2008).
  */
 import { utf8Length } from '../../base/utf8.js'
 import type { FactClaim } from './claim.js'
@@ -10,19 +10,19 @@ import type { Tag } from '../identity.js'
 export interface Fact {
   readonly key: string
   readonly version: number
-  /** null: deleted, and remembered so that others hear of it. */
+  /** Null for a deleted key, which is kept so that the deletion propagates. */
   readonly value: Uint8Array | null
 }
 
-/** In ascending order of version; bounded by the quota of bytes, a key counting for 16 more. */
+/** In ascending version order; bounded by the metadata quota. */
 export type Facts = readonly Fact[]
 
 export const noFacts: Facts = []
 
-/** Bytes that each fact counts for beside its key and value. */
+/** Counted against the quota for each entry, in addition to its key and value. */
 const OVERHEAD = 16
 
-/** The set with one fact set anew; its version must be the highest. */
+/** Returns a copy with the entry added or replaced. The entry must have the highest version. */
 export function withFact(facts: Facts, fact: Fact): Facts {
   return [...facts.filter((other) => other.key !== fact.key), fact]
 }
@@ -31,7 +31,7 @@ export function factOf(facts: Facts, key: string): Fact | undefined {
   return facts.find((fact) => fact.key === key)
 }
 
-/** The claims that take someone from a version to the newest, oldest first. */
+/** Returns the updates that bring a peer from the given version to the latest, oldest first. */
 export function factsAfter(about: Tag, facts: Facts, version: number): FactClaim[] {
   const claims: FactClaim[] = []
   let after = 0
@@ -42,7 +42,7 @@ export function factsAfter(about: Tag, facts: Facts, version: number): FactClaim
   return claims
 }
 
-/** Bytes it counts for under the quota. */
+/** The number of bytes that the entries count against the quota. */
 export function weigh(facts: Facts): number {
   return facts.reduce((sum, fact) => sum + weighFact(fact), 0)
 }

@@ -1,13 +1,13 @@
 /**
- * Caches what this process itself has encoded, by its bytes, so that the nodes of one simulation
- * share decoded values. Nothing received from another process comes in here.
+ * Caches decoded values by their encoded bytes, so that the nodes of a simulation share them. Only
+ * values that this process encoded are added, so input from other processes cannot fill the cache.
  */
 import { Reader } from '../../base/bytes.js'
 
-/** Most values kept; one more empties the cache, and values in use are soon encoded again. */
+/** The cache is cleared at this size. Values in use are soon encoded again. */
 const KEPT_MAX = 16384
 
-/** Longest value kept, in bytes; longer ones are rare. */
+/** Longer values are rare and are not cached. */
 const BYTES_MAX = 512
 
 interface Imprint<T> {
@@ -18,19 +18,19 @@ interface Imprint<T> {
 export class Imprints<T> {
   private readonly read: (from: Reader) => T
   private readonly offset: number
-  /** By four bytes of each value, which are as good as random; bounded: KEPT_MAX. */
+  /** Keyed by four effectively random bytes of the encoding; bounded by `KEPT_MAX`. */
   private readonly kept = new Map<number, Imprint<T>>()
 
-  /** @param offset where the four bytes stand */
+  /** @param offset the position in the encoding of the four bytes that form the cache key */
   constructor(read: (from: Reader) => T, offset: number) {
     this.read = read
     this.offset = offset
   }
 
   /**
-   * Keeps a value by the bytes that were written.
-   * @param known what these bytes were read as, where that is known
-   * @returns the value that these bytes are read as from now on; undefined where they are not kept
+   * Caches the value for some encoded bytes.
+   * @param known the decoded value, if the caller already has it
+   * @returns the cached value, or undefined if the bytes cannot be cached
    */
   keep(bytes: Uint8Array, known?: T): T | undefined {
     if (bytes.length > BYTES_MAX) return undefined
@@ -44,14 +44,14 @@ export class Imprints<T> {
     return value
   }
 
-  /** What the bytes are read as; undefined where they are not one value and nothing else. */
+  /** Returns undefined unless the bytes encode exactly one value. */
   private whole(bytes: Uint8Array): T | undefined {
     const from = new Reader(bytes)
     const value = this.read(from)
     return from.failed || from.left > 0 ? undefined : value
   }
 
-  /** The value whose bytes come next, and goes on behind them. */
+  /** If the input continues with a cached encoding, consumes it and returns its value. */
   find(from: Reader): T | undefined {
     const imprint = this.kept.get(from.glance(this.offset))
     return imprint !== undefined && from.skipSame(imprint.bytes) ? imprint.value : undefined

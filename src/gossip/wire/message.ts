@@ -1,12 +1,13 @@
 /**
- * The messages of the protocol. Datagrams and stream frames carry the same ones.
+ * The gossip messages. Datagrams and stream frames carry the same ones.
  *
- *   A --ping--> B, B --ack--> A                      a probe
- *   A --ping-req--> C, C --ping--> B, B --ack--> C, C --relayed--> A    an indirect one;
- *                    C --nack--> A when B is silent
- *   A --ping--> B', B' --mistaken--> A               another instance lives at that address
- *   A --gossip--> B                                  rumors, and the parts of a repair
- *   A --foreign--> B                                 B spoke to another cluster; nothing was read
+ *   A -ping-> B -ack-> A             direct probe
+ *   A -ping-req-> C -ping-> B        indirect probe through relay C
+ *   B -ack-> C -relayed-> A          B responded to the relay
+ *   C -nack-> A                      B did not respond to the relay
+ *   A -ping-> B' -mistaken-> A       another instance is at B's address
+ *   A -gossip-> B                    rumors and anti-entropy sections
+ *   A -foreign-> B                   B's message was for another cluster
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { Rumor } from './claim.js'
@@ -20,7 +21,7 @@ export type MessageBody =
       readonly seq: number
       readonly target: Tag
       readonly address: Address
-      /** After how long without an answer the relay says nack. */
+      /** How long the relay waits for an ack before it sends a nack. */
       readonly patience: Millis
     }
   | {
@@ -34,17 +35,17 @@ export type MessageBody =
   | { readonly kind: 'gossip' }
   | { readonly kind: 'foreign'; readonly cluster: string; readonly id: string }
 
-/** One row of a member table, for comparison. */
+/** A summary of one member table entry, for anti-entropy. */
 export interface RowDigest {
   readonly about: Tag
-  /** Everything but the facts: state, and incarnation while it is not gone. */
+  /** The member's state and, unless it is a tombstone, its incarnation, packed into one number. */
   readonly stand: number
   readonly version: number
 }
 
 /**
- * Asks for an instance by its tag, for what became of a host by its host tag, or for the facts
- * after a version.
+ * Requests a member's state and its metadata after a version. `about` is an instance ID, or a host
+ * tag to match any generation.
  */
 export interface Want {
   readonly about: Tag
@@ -54,46 +55,48 @@ export interface Want {
 export interface Message {
   readonly body: MessageBody
   /**
-   * 16 bits of the cluster's name and 16 of its ring's id: traffic of another one is recognised
-   * without reading it.
+   * 16-bit hashes of the cluster name and ring ID, which identify foreign traffic from the header
+   * alone.
    */
   readonly cluster: number
   readonly sender: Tag
   readonly incarnation: Incarnation
-  /** Hash of the sender's member table: equal hashes, equal views. */
+  /** The hash of the sender's member table. Nodes with equal hashes have equal views. */
   readonly digest: number
-  /** The sender does not know the receiver and asks for its introduction. */
+  /** Requests the receiver's introduction. */
   readonly whoAreYou: boolean
   /**
-   * The sender's tombstones are on its disk, and no member of its earlier run is missing: where its
-   * digest equals the receiver's, it acknowledges all tombstones.
+   * Set if all of the sender's tombstones are on disk and no member is missing. A matching table
+   * hash then acknowledges all tombstones.
    */
   readonly settled: boolean
-  /** The full name of the cluster: sent with an introduction. */
+  /** The cluster name. Sent only with a self-introduction, and '' otherwise. */
   readonly clusterName: string
-  /** First digits of its ring's id, sent with the name; '' before there is one. */
+  /** The leading digits of the ring ID, sent with the cluster name. '' if there is no ring yet. */
   readonly clusterId: string
   readonly rumors: readonly Rumor[]
-  /** Sums of the member table's buckets, folded to a power of two. */
+  /**
+   * Anti-entropy: the bucket hashes of the sender's member table. Their number is a power of two.
+   */
   readonly buckets: readonly number[]
-  /** Every row of the buckets that differ. */
+  /** Anti-entropy: a digest of every member in the differing buckets. */
   readonly rows: RowsPart | null
   readonly wants: readonly Want[]
-  /** What the sender's wall clock shows, in epoch milliseconds; 0 where it does not say. */
+  /** The sender's wall clock in epoch milliseconds, or 0 if not included. */
   readonly clock: number
-  /** What most clocks show according to the sender, where its own clock is wrong; else 0. */
+  /** The sender's estimate of the cluster time if its own clock is skewed, and otherwise 0. */
   readonly time: number
 }
 
 export interface RowsPart {
-  /** How many buckets the table was folded to. */
+  /** The number of buckets into which the table was hashed. */
   readonly fold: number
-  /** The buckets that are told whole. */
+  /** The buckets whose members are all listed in this section. */
   readonly told: readonly number[]
   readonly rows: readonly RowDigest[]
 }
 
-/** Why bytes were not taken for a message; each is counted. */
+/** Why input could not be decoded as a message. Each reason has a counter. */
 export type JunkReason = 'empty' | 'version' | 'kind' | 'truncated' | 'malformed' | 'oversized'
 
 export interface Junk {

@@ -1,14 +1,17 @@
-/** A message as text, for traces and golden scripts, with names instead of tags. */
+/**
+ * Formats a gossip message as text for traces and golden scripts, with node names in place of
+ * instance IDs.
+ */
 import type { Claim, MemberIntroduction, Rumor } from './claim.js'
 import { NOBODY, type HostId, type Tag } from '../identity.js'
 import type { MessageBody, Message, RowsPart, Want } from './message.js'
 import { isGone } from '../precedence.js'
 
-/** What a reader calls things that are numbers on the wire. */
+/** Maps numeric wire values to readable labels. */
 export interface Legend {
   readonly tag: (tag: Tag) => string
   readonly sequence: (sequence: number) => string
-  /** undefined: no node that the reader knows has this id. */
+  /** Returns the node's name, or undefined for an unknown host ID. */
   readonly host: (hostId: HostId) => string | undefined
 }
 

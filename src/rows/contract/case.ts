@@ -1,28 +1,31 @@
 /**
- * A contract as cases that any test runner can run: `for (const { name, run } of cases) test(name,
- * run)`. A case rejects with what was expected and what was found. Randomised ones name their seed.
+ * Building blocks for contract tests that any test runner can run:
+ * `for (const { name, run } of cases) test(name, run)`. A failing case rejects with the expected
+ * and actual values. Randomised cases include their seed in their name.
  */
 import { StorageError } from '../storage.js'
 
-/** What a subject must do, to be run by any test runner. */
+/** One requirement of a contract, as a test that is independent of the test runner. */
 export interface Case {
   readonly name: string
   readonly run: () => Promise<void>
 }
 
-/** One subject under test, fresh for each case. */
+/** The implementation under test, created afresh for each case. */
 export interface Trial<Subject> {
   readonly subject: Subject
-  /** Closes it and opens the same again; absent where nothing is kept. */
+  /**
+   * Closes the subject and reopens it on the same data. Absent if the subject is not persistent.
+   */
   readonly reopen?: () => Promise<Subject>
-  /** Throws it away. */
+  /** Disposes of the subject. */
   end(): Promise<void>
 }
 
 /** Makes a fresh subject for a case. */
 export type Make<Subject> = () => Promise<Trial<Subject>>
 
-/** What a subject does that its contract forbids. */
+/** Thrown when a subject violates its contract. */
 export class ContractError extends Error {
   override readonly name = 'ContractError'
 }
@@ -31,7 +34,7 @@ export function expectThat(holds: boolean, expected: string): asserts holds {
   if (!holds) throw new ContractError(`expected ${expected}`)
 }
 
-/** Compared as text, so that what differs can be read. */
+/** Compares the values as JSON, so that the error can show where they differ. */
 export function expectSame(found: unknown, wanted: unknown, what: string): void {
   const [a, b] = [textOf(found), textOf(wanted)]
   if (a === b) return
@@ -43,7 +46,6 @@ function textOf(value: unknown): string {
   return value === undefined ? 'undefined' : JSON.stringify(value)
 }
 
-/** Letters of either that are shown. */
 const SHOWN = 100
 
 function firstDifference(a: string, b: string): number {
@@ -52,7 +54,7 @@ function firstDifference(a: string, b: string): number {
   return at
 }
 
-/** All of it where it is short, else where the difference begins. */
+/** Returns a short text in full, or else an excerpt around the first difference. */
 function shown(text: string, difference: number): string {
   if (text.length <= SHOWN) return text
   const from = Math.max(0, difference - SHOWN / 4)
@@ -69,11 +71,12 @@ export async function failureOf(promise: Promise<unknown>, what: string): Promis
   return outcome.error
 }
 
-/** What a subject does that is closed has to reject as such. */
+/** Expects each operation on a closed subject to reject with the code `closed`. */
 export async function expectClosed(
   attempts: Readonly<Record<string, () => Promise<unknown>>>,
 ): Promise<void> {
-  // One after the other: a promise that rejects before somebody waits for it would end the process.
+  // Run them sequentially, because a promise that rejects before it is awaited would crash the
+  // process.
   for (const [what, attempt] of Object.entries(attempts)) {
     const error = await failureOf(attempt(), `${what} after close`)
     expectThat(
@@ -83,7 +86,7 @@ export async function expectClosed(
   }
 }
 
-/** A case on a fresh subject, which is thrown away whatever happens. */
+/** Defines a case that runs on a fresh subject and always disposes of it. */
 export function caseOn<Subject>(
   make: Make<Subject>,
   name: string,

@@ -1,8 +1,8 @@
 /**
- * What every engine has to do, as cases: order, atomic batches, scans beside writes, drops, reopening.
- * The oracle is a sorted array. What only a real disk can show (a kill in the midst of a batch, a
- * damaged file, a full disk) is left to the tests of an engine; `batchesForever` and `checkBatches`
- * are the two halves of the first of them.
+ * Contract tests for storage engines: key order, atomic batches, scans during writes, drops and
+ * reopening. The oracle is a sorted array. Failures that need a real disk (a kill during a batch, a
+ * corrupt file, a full disk) are left to each engine's own tests; `batchesForever` and
+ * `checkBatches` are the two halves of a kill test.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import { Random } from '../../base/random.js'
@@ -20,19 +20,19 @@ import {
 } from '../storage.js'
 import { caseOn, expectSame, expectThat, type Case, type Make } from './case.js'
 
-/** Keys and values of one write, in bytes: most that an agent has written at once. */
+/** The most key and value bytes that an agent writes in one batch. */
 const WRITTEN_BYTES = 4 * 1024 * 1024
-/** Changes of one write: a batch of a copy has thousands if the rows are short. */
+/** A streaming batch has thousands of changes if the rows are small. */
 const WRITTEN_CHANGES = 10_000
-/** More rows than an engine reads at a time, whatever it has for a page. */
+/** More rows than any engine reads in one page. */
 const MANY = 2500
-/** Large rows side by side: a page of so many does not fit into a message of an engine in another process. */
+/** A page of this many 1 MiB rows exceeds the response limit for an out-of-process engine. */
 const LARGE = 66
 
 /**
- * What every `Engine` must do, as cases for a test runner.
- * @param seed of the randomised case
- * @param keyBytes the longest key that the engine has to take
+ * Returns the contract tests that every `Engine` must pass.
+ * @param seed the seed of the randomised case
+ * @param keyBytes the longest key that the engine must accept
  */
 export function engineContract(
   make: Make<Engine>,
@@ -86,7 +86,7 @@ async function anyBytes(engine: Engine, keyBytes: number): Promise<void> {
   const all = Uint8Array.from({ length: 256 }, (_, byte) => byte)
   const key = all.subarray(0, keyBytes)
   await engine.write([{ key, value: all }, ...[...all].map(single)])
-  // A key of one byte is also one of the others.
+  // With `keyBytes` of 1, this key was overwritten by one of the single-byte keys.
   if (keyBytes > 1)
     expectSame(
       [...((await engine.get(key)) ?? [])],
@@ -118,7 +118,7 @@ async function valuesOfAnySize(engine: Engine): Promise<void> {
   expectThat(isSame(large?.value, value), 'the largest value to be returned by a scan')
 }
 
-/** Many engines take none so long: they serve where the keys of all rows are short. */
+/** Many engines have a lower key limit. They are still usable if all row keys are short. */
 async function longKey(engine: Engine, keyBytes: number): Promise<void> {
   const key = new Uint8Array(keyBytes).fill(255)
   await engine.write([put('a', '1'), { key, value: bytes('value') }])
@@ -127,7 +127,7 @@ async function longKey(engine: Engine, keyBytes: number): Promise<void> {
   expectThat(found.length === 1 && isSame(found[0]?.key, key), 'the key to be returned by a scan')
 }
 
-/** A key that was cut would be that of another row. */
+/** A silently truncated key could collide with another row's key. */
 async function longerKeys(engine: Engine, keyBytes: number): Promise<void> {
   for (let size = keyBytes + 1; ; size = Math.min(2 * size, KEY_BYTES)) {
     const keys = [1, 2].map((last) => new Uint8Array(size).fill(255).fill(last, size - 1))
@@ -224,7 +224,10 @@ async function ownCopy(engine: Engine): Promise<void> {
   expectSame(text(await engine.get(bytes('key'))), 'value', 'the value')
 }
 
-/** Rows are merged by their versions: what changes meanwhile may show as it was or as it is. */
+/**
+ * A scan needs no snapshot: rows are merged by version, so a concurrently changed row may appear in
+ * its old or new state.
+ */
 async function besideWrites(engine: Engine): Promise<void> {
   const value = new Uint8Array(SCAN_BYTES / 4)
   await engine.write(numbered(20).map((key) => ({ key: bytes(key), value })))
@@ -302,7 +305,7 @@ async function reopens(engine: Engine, reopen: () => Promise<Engine>): Promise<v
     ...[0, 10, 255].map(single),
   ])
   const before = await shown(engine, ALL_KEYS)
-  // An engine that stores nothing has the same after a reopening as before.
+  // Without this check, an engine that stores nothing would pass the comparison below.
   expectThat(before.length > 0, 'the rows that were written, but found none')
   const again = await reopen()
   expectSame(await shown(again, ALL_KEYS), before, 'the rows after reopening')
@@ -320,7 +323,7 @@ async function likeAnArray(engine: Engine, random: Random): Promise<void> {
   expectSame(await shown(engine, ALL_KEYS), await shown(oracle, ALL_KEYS), 'all remaining rows')
 }
 
-/** One step of a randomised case, on the subject and on what it is held against. */
+/** Applies the same random write, and sometimes a drop, to both the subject and the oracle. */
 export async function changeBoth(engine: Engine, oracle: Engine, random: Random): Promise<void> {
   const dropped = random.int(8) === 0 ? someSpan(random) : undefined
   const changes = Array.from({ length: random.int(20) }, () => someChange(random))
@@ -330,13 +333,13 @@ export async function changeBoth(engine: Engine, oracle: Engine, random: Random)
   }
 }
 
-/** Entries of a batch, and digits of its number: long enough to be torn anywhere. */
+/** Together with the value size below, makes a batch large enough for a kill to tear it. */
 const BATCH = 100
 const PADDED = 100
 
 /**
- * Writes batches without end, each saying the same number in all of its entries, and gives each
- * number once its batch is acknowledged: to be killed at any moment.
+ * Writes batches until the process is killed. All entries of a batch contain its number, which is
+ * yielded once the batch is acknowledged.
  */
 export async function* batchesForever(engine: Engine, first = 1): AsyncGenerator<number> {
   for (let number = first; ; number++) {
@@ -346,7 +349,9 @@ export async function* batchesForever(engine: Engine, first = 1): AsyncGenerator
   }
 }
 
-/** Whether no batch of `batchesForever` is torn, and none that was acknowledged is lost. */
+/**
+ * Checks that no batch written by `batchesForever` is torn, and that no acknowledged batch is lost.
+ */
 export async function checkBatches(engine: Engine, acknowledged: number): Promise<void> {
   const entries = await entriesIn(engine, ALL_KEYS)
   const numbers = [...new Set(entries.map(({ value }) => text(value)))]
@@ -366,13 +371,15 @@ export function someSpan(random: Random): Span {
   return { from: someKey(random), to: random.int(5) === 0 ? null : someKey(random) }
 }
 
-/** Short and of few bytes, so that they meet and are each other's beginnings. */
+/**
+ * Keys are short and use few byte values, so that they often collide or are prefixes of each other.
+ */
 function someKey(random: Random): Uint8Array {
   const parts = [0, 1, 127, 128, 255]
   return Uint8Array.from({ length: 1 + random.int(3) }, () => parts[random.int(5)] ?? 0)
 }
 
-/** The batches of a scan that have rows. A scan that would never end fails. */
+/** Yields the non-empty batches of a scan. Fails if the scan repeats a key or would never end. */
 async function* scanned(engine: Engine, span: Span): AsyncGenerator<readonly Entry[], void> {
   const seen = new Set<string>()
   let empty = 0

@@ -1,6 +1,6 @@
 /**
- * What every transport promises, as cases on two ends of one: questions with one answer, streams
- * that are drawn and not pushed, resumption after a break, and errors that say what happened.
+ * Contract tests for RPC transports, run on a client and a server: request and response, pull-based
+ * streams with backpressure, resumption after a lost connection, and descriptive errors.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Address } from '../../base/machine.js'
@@ -8,24 +8,24 @@ import { CREDIT_BYTES, PIECE_BYTES, RpcError } from '../../base/rpc.js'
 import type { Piece, Rpc, RpcTrouble, Service } from '../../base/rpc.js'
 import { caseOn, expectSame, expectThat, failureOf, type Case, type Make } from './case.js'
 
-/** Two ends that reach each other. */
+/** A client (`asker`) and a server (`answerer`) that can reach each other. */
 export interface RpcPair {
   readonly asker: Rpc
   readonly answerer: Rpc
-  /** Where the asker reaches the answerer. */
+  /** The server's address. */
   readonly there: Address
-  /** Where nobody listens. */
+  /** An address at which nothing listens. */
   readonly nowhere: Address
-  /** Breaks every connection between the two; further ones succeed. */
+  /** Breaks all current connections between the two. New connections succeed. */
   readonly cut: () => void
 }
 
-/** Longer than any answer here takes on a slow machine. */
+/** Longer than any response in these tests takes on a slow machine. */
 const PATIENT = { timeout: 20_000 }
 const BRIEF = { timeout: 150 }
 const NOTHING = new Uint8Array()
 
-/** What every `Rpc` must do, as cases for a test runner. */
+/** Returns the contract tests that every `Rpc` must pass. */
 export function rpcContract(make: Make<RpcPair>): readonly Case[] {
   return [
     caseOn(make, 'matches each of many concurrent requests with its response', answersEach),
@@ -104,7 +104,7 @@ async function backPressure({ asker, answerer, there }: RpcPair): Promise<void> 
   for await (const { bytes } of asker.open(there, 'count', NOTHING, PATIENT)) {
     expectThat(bytes.length === size, 'an intact chunk')
     drawnSoFar++
-    // A question goes there and back: what was going to be made ahead is made by now.
+    // A round trip gives the producer time to run as far ahead as it is allowed to.
     await asker.ask(there, 'echo', NOTHING, PATIENT)
     const ahead = made - drawnSoFar
     expectThat(ahead <= 18, `at most 18 chunks ahead of the client, but found ${ahead}`)
@@ -120,7 +120,8 @@ async function leavesEarly({ asker, answerer, there }: RpcPair): Promise<void> {
   for await (const piece of asker.open(there, 'count', NOTHING, PATIENT)) {
     if (numberIn(piece) === 3) break
   }
-  // The contract has no clock but the transport's: this question is never answered.
+  // The contract has no timer of its own, so a request that never gets a response serves as the
+  // timeout.
   const late = asker.ask(there, 'hang', NOTHING, PATIENT).catch(() => undefined)
   expectThat((await Promise.race([told, late])) === true, 'the producer to be notified')
 }
@@ -146,8 +147,8 @@ async function streamRefused({ asker, answerer, there }: RpcPair): Promise<void>
 
 async function resumes({ asker, answerer, there, cut }: RpcPair): Promise<void> {
   const froms: number[] = []
-  // More than the answering side and the buffers of the system (10 MB with Linux) may hold, so that each break cuts
-  // something off.
+  // The stream must exceed what the server and the socket buffers (10 MB on Linux) can hold, so
+  // that each break loses data.
   const count = 300
   const pieces = counted(count, 50_000)
   answerer.serve(
@@ -218,7 +219,7 @@ function serviceOf({ answer, pieces }: Answers): Service {
   }
 }
 
-/** Pieces that say their number, from one on. */
+/** Returns a producer of chunks that contain their own number, starting at a given number. */
 function counted(
   end: number,
   size: number,

@@ -1,11 +1,17 @@
-/** What every store has to do, as cases: all that an engine has, digests, and an end. */
+/**
+ * Contract tests for stores: the engine contract, plus digests, batch limits and behaviour after
+ * close.
+ */
 import { Random } from '../../base/random.js'
 import { MemoryStorage } from '../memory-storage.js'
 import { SCAN_BYTES, ALL_KEYS, type Storage } from '../storage.js'
 import { caseOn, expectClosed, expectSame, expectThat, type Case, type Make } from './case.js'
 import { changeBoth, engineContract, someSpan } from './engine-contract.js'
 
-/** What every `Storage` must do, as cases for a test runner. @param seed of the randomised cases */
+/**
+ * Returns the contract tests that every `Storage` must pass.
+ * @param seed the seed of the randomised cases
+ */
 export function storageContract(make: Make<Storage>, seed = 1): readonly Case[] {
   return [
     ...engineContract(make, seed),

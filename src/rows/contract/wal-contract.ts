@@ -1,12 +1,15 @@
 /**
- * What every log promises, as cases: positions that are never used twice, order, trimming,
- * reopening. The oracle is an array.
+ * Contract tests for write-ahead logs: unique positions, ordering, trimming and reopening. The
+ * oracle is an array.
  */
 import { Random } from '../../base/random.js'
 import { RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.js'
 import { caseOn, expectClosed, expectSame, expectThat, type Case, type Make } from './case.js'
 
-/** What every `Wal` must do, as cases for a test runner. @param seed of the randomised case */
+/**
+ * Returns the contract tests that every `Wal` must pass.
+ * @param seed the seed of the randomised case
+ */
 export function walContract(make: Make<Wal>, seed = 1): readonly Case[] {
   return [
     caseOn(make, 'numbers records from 0 and returns them in order', countsOn),
@@ -71,7 +74,7 @@ async function readsToTheEnd(wal: Wal): Promise<void> {
   const seen: Position[] = []
   for await (const { position } of wal.read(0)) {
     seen.push(position)
-    // A log that reads on would never come to its end.
+    // A log that also returned newly appended records would keep this loop running forever.
     if (seen.length > 2) break
     await wal.append([record(3)])
   }

@@ -1,8 +1,9 @@
 /**
- * Deletes the rows of ranges that this node no longer keeps, as `nodetool cleanup` does, once the node
- * allows it. Each batch is first compared with its owners, and given to those that differ: a replica that
- * was cut off while its range moved may be the only one with a write that was acknowledged at ONE. With
- * another epoch the work stops at once, because the range may be moving back.
+ * Deletes the rows of ranges that this node no longer owns, like `nodetool cleanup`, once the node
+ * signals that it is safe. Each batch is first compared with the current owners and handed over to
+ * those that differ: a replica that was partitioned while its range moved may hold the only copy of
+ * a write acknowledged at ONE. Cleanup stops as soon as the epoch changes, because the range may be
+ * moving back.
  */
 import { digestOf, sameDigest } from '../digester.js'
 import { NO_BOUNDS } from '../store/bounds.js'
@@ -16,26 +17,36 @@ import { DIGEST, HAND, isUnknown, TAKE, type CopyParts } from './copy-answers.js
 import { addressedBytes, spanBytes, handedBytes, packed, readDigest } from './copy-bytes.js'
 import { Stop, type WorkerClock } from '../../base/timers.js'
 
-/** Milliseconds before what failed is tried again: an owner was away, or the store refused. */
+/** Delay before a retry after an owner was unreachable or the store failed. */
 const WAIT = 5000
 const ASKED = { timeout: 15_000 }
 /**
- * Bytes of rows that an owner is given without a comparison. Writes that reached this node before a movement was cancelled
- * are few, and to compare them the owner would read all that it has between them.
+ * A batch up to this size is handed over without comparing digests. A cancelled movement leaves
+ * only a few scattered rows here, and to compare them the owner would have to read all of its rows
+ * in between.
  */
 const FEW = 16 * 1024
-/** Bytes of deleted rows after which the store gives their room back: the disk may be almost full, and a stop waits for it. */
+/**
+ * The store is compacted each time this much has been deleted. The disk may be almost full, and
+ * shutdown has to wait for a running compaction.
+ */
 const PIECE = 32 * 1024 * 1024
-/** Fewer are left to the store, for it writes the files around them anew. */
+/**
+ * Smaller deletions are left to background compaction, because compacting also rewrites the
+ * surrounding files.
+ */
 const PIECE_LEAST = 4 * 1024 * 1024
 
 export interface CleanerParts extends Omit<CopyParts, 'versions'> {
   readonly versions: Pick<VersionedStore, 'bind' | 'boundsNow' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
-  /** Whether a snapshot is being read here. Its scan may not see one moment, and the owners may have been read already. */
+  /**
+   * Whether a snapshot is reading this node. Cleanup must then wait: the scan may not be
+   * point-in-time, and may already have passed these rows on their new owners.
+   */
   readonly isRead?: () => boolean
-  /** Told when all such rows are with their owners, and deleted here. */
+  /** Called when all obsolete rows have been handed over and deleted. */
   readonly onCleaned?: (epoch: number) => void
 }
 
@@ -44,11 +55,11 @@ type Drop = Extract<RingEvent, { kind: 'ring.drop' }>
 export class Cleaner {
   /** Rows deleted and rows handed over since the start. */
   readonly counts = { dropped: 0, handed: 0 }
-  /** The last epoch under which this node has finished; 0 before any. */
+  /** The last epoch for which cleanup completed; 0 if none has. */
   cleaned = 0
   private readonly parts: CleanerParts
   private readonly ending = new Stop()
-  /** The work for the last epoch: each begins when the one before has ended. */
+  /** Tail of the queue of cleanups, which run one at a time. */
   private work: Promise<void> = Promise.resolve()
 
   constructor(parts: CleanerParts) {
@@ -67,7 +78,8 @@ export class Cleaner {
   private async clean({ epoch, spares, keyspaces }: Drop): Promise<void> {
     const { sight, time } = this.parts
     const may = (): boolean => sight.epoch === epoch && !this.ending.isOver
-    // A write that this node took as a replica may still be on its way to the disk, and would stay there for good.
+    // A write that this node accepted as a replica may not have reached the disk yet. Without a
+    // flush it would escape the cleanup.
     if (spares.length > 0) await this.parts.versions.flush()
     let left: readonly Spare[] = spares
     for (let isClean = false; !isClean && may();) {
@@ -82,13 +94,17 @@ export class Cleaner {
     this.parts.onCleaned?.(epoch)
   }
 
-  /** @returns whether all rows of the range are deleted */
+  /**
+   * Hands over and deletes the rows of one range.
+   * @returns false if this failed and must be retried
+   */
   private async clear({ keyspace, range, owners }: Spare, may: () => boolean): Promise<boolean> {
     try {
       for (const span of spansOf(keyspace, range)) await this.clearSpan(span, owners, may)
       return true
     } catch {
-      // An owner is away, a disk is full, or a snapshot is being read: the range is tried again.
+      // An owner is down, a disk is full, or a snapshot is in progress. The caller retries the
+      // range.
       return false
     }
   }
@@ -99,13 +115,18 @@ export class Cleaner {
     may: () => boolean,
   ): Promise<void> {
     if (!may()) return
-    // First the bounds: a floor that outlives its rows would say that all of them had been deleted.
+    // Clear the repair watermarks first. A purge watermark left without its rows would imply that
+    // they had all been deleted.
     await this.parts.versions.bind([span], (held) => (may() ? NO_BOUNDS : held))
     for (let rest: Span | undefined = span; rest !== undefined;)
       rest = await this.clearPiece(rest, owners, may)
   }
 
-  /** Deletes the first rows of a span, by a scan of their own: a store keeps what a scan sees. @returns the rest, if any */
+  /**
+   * Hands over and deletes the first chunk of a span. Each chunk uses a new scan, because the store
+   * cannot reclaim data that an open scan sees.
+   * @returns the rest of the span, if any
+   */
   private async clearPiece(
     span: Span,
     owners: readonly HostId[],
@@ -128,7 +149,7 @@ export class Cleaner {
         if (bytes >= PIECE) break
       }
     } catch (error) {
-      // Deletions take room until they are compacted: they may be what has filled the disk.
+      // Deletions use space until they are compacted, so they may be what filled the disk.
       if (bytes > 0) await this.parts.storage.compact?.(span.from, from)
       throw error
     }
@@ -136,7 +157,7 @@ export class Cleaner {
     return bytes >= PIECE ? { from, to: span.to } : undefined
   }
 
-  /** Gives these rows to an owner, unless they are many and its digest of them is the same. */
+  /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
   private async hand(
     span: Span,
     batch: readonly Entry[],
@@ -155,10 +176,10 @@ export class Cleaner {
     }
     const rows = packed(batch)
     const { epoch, self } = this.parts.sight
-    // The record may have changed while the digests were compared, and the owners with it.
+    // The ring record, and so the owners, may have changed while the digests were compared.
     if (!may()) return
     await ask(HAND, handedBytes({ epoch, by: self, rows })).catch((error: unknown) => {
-      // A released build takes rows without a record.
+      // Older agents support only the handover method without an epoch.
       if (!isUnknown(error)) throw error
       return ask(TAKE, rows)
     })
@@ -166,13 +187,13 @@ export class Cleaner {
   }
 
   /**
-   * Deletes the rows of keyspaces that are not in the record, and their bounds: nobody owns them.
+   * Deletes the rows and repair watermarks of keyspaces that are no longer in the ring record.
    *
-   * @returns false: the store has failed or a snapshot is being read, and this is to be tried again
+   * @returns false if the store failed or a snapshot is in progress, so that the caller must retry
    */
   private async dropForeign(known: ReadonlySet<string>, may: () => boolean): Promise<boolean> {
     try {
-      // A keyspace may have bounds here, and no row.
+      // A keyspace may have watermarks but no rows.
       const parts = (await this.parts.versions.boundsNow()).within(ALL_ROWS)
       for (const keyspace of new Set(parts.flatMap(({ from }) => keyspaceIn(from) ?? [])))
         if (!known.has(keyspace)) await this.clearSpan(spanOfKeyspace(keyspace), [], may)
@@ -195,7 +216,7 @@ export class Cleaner {
       for await (const [first] of this.parts.storage.scan(span)) return first?.key
       return undefined
     } catch (error) {
-      // A row that is lost names its keyspace as well as any other.
+      // The key of a corrupt row still identifies its keyspace.
       if (error instanceof DamagedRow) return error.key
       throw error
     }

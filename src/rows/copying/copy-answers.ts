@@ -1,7 +1,8 @@
 /**
- * The source of copies: streams the rows of a span or their digests, at this node's pace. It also takes rows
- * that other nodes hand over before they delete them. A source answers only when it acts on the epoch of the
- * movement: from then on each write that it acknowledges also goes to the new replica.
+ * The source side of range streaming. Streams the rows of a span, or their digests, under this
+ * node's rate limit. Also accepts rows that other nodes hand over before deleting them. A source
+ * serves a movement only once it has reached the movement's epoch, because from then on every write
+ * that it acknowledges also goes to the new replica.
  */
 import { Digester, digestOf, type Hash } from '../digester.js'
 import type { VersionedStore } from '../store/versioned-store.js'
@@ -28,24 +29,29 @@ import {
 } from './copy-bytes.js'
 import { ended, type Pace } from '../pace.js'
 
-/** The rows of a span, as a stream; DIGESTS has a digest of each batch instead, DIGEST one of the whole span. */
+/**
+ * RPC method names. `ROWS` streams a span's rows, `DIGESTS` streams one digest per batch, and
+ * `DIGEST` returns one digest for the whole span.
+ */
 export const ROWS = 'copy/rows'
 export const DIGESTS = 'copy/digests'
 export const DIGEST = 'copy/digest'
 export const HAND = 'copy/hand'
-/** The promises and floors of a span, for a movement. */
+/** Returns the repair watermarks of a span that is being streamed. */
 export const BOUNDS = 'copy/bounds'
-/** Rows that a released build hands over. It does not say under which record, so that of this node counts. */
+/**
+ * Handover from older agents, which send no epoch. The receiver's own ring record is used instead.
+ */
 export const TAKE = 'copy/take'
 
-/** A piece that says only that its source is there, and waits for its pace. */
+/** An empty chunk, which shows that the source is alive while it waits for its rate limiter. */
 const ALIVE = new Uint8Array()
 
 export interface CopyParts {
   readonly storage: Storage
   readonly versions: VersionedStore
   readonly sight: CopySight
-  /** Limits all that this node sends of its rows. */
+  /** Limits the rate of all rows that this node streams out. */
   readonly pace: Pace
   readonly hash?: () => Hash
 }
@@ -78,7 +84,7 @@ export class CopyAnswers implements Service {
     return Promise.reject(unknownQuestion(method))
   }
 
-  /** What `made` makes of each batch of a span. */
+  /** Scans the requested span, and yields one chunk per batch, encoded by `made`. */
   private async *pieces(
     body: Uint8Array,
     from: Uint8Array,
@@ -92,7 +98,7 @@ export class CopyAnswers implements Service {
       const last = batch[batch.length - 1]
       if (last === undefined) continue
       const bytes = made(batch)
-      // The pace counts the rows also for digests: the disk has to read them.
+      // Charge the size of the rows even when sending digests, because the disk has to read them.
       const waiting = pace.taking(sizeOf(batch), { position, bytes: ALIVE })
       if (span.isPatient === true) yield* waiting
       else await ended(waiting)
@@ -102,7 +108,10 @@ export class CopyAnswers implements Service {
     }
   }
 
-  /** The span that a request asks for. @throws {Error} while this node may not be the source of it */
+  /**
+   * Decodes a streaming request.
+   * @throws {Error} if this node may not serve it at present
+   */
   private permitted(body: Uint8Array): CopyRequest {
     const request = readRequest(body)
     if (request === undefined) throw new Error('malformed streaming request')
@@ -142,7 +151,8 @@ export class CopyAnswers implements Service {
     if (entries === undefined) throw new Error('malformed rows')
     this.checkTaken(entries, handing)
     await this.parts.versions.mergeRun(entries, true)
-    // If the range has moved meanwhile, its new replica may lack these rows. The error has them sent again.
+    // If the range moved during the write, its new replica may lack these rows. Failing makes the
+    // sender resend them.
     this.checkTaken(entries, handing)
     return new Uint8Array()
   }
@@ -153,23 +163,28 @@ export class CopyAnswers implements Service {
   }
 }
 
-/** The digest of rows of which one cannot be read: it equals no other, so the asker hands its rows over, and goes on. */
+/**
+ * Turns a corrupt-row error into a digest that matches no other, so that the requester hands over
+ * its rows and continues.
+ */
 function unlike(error: unknown): Uint8Array {
   if (!(error instanceof DamagedRow)) throw error
   return digestBytes({ entries: 0, bytes: 0, hash: '' })
 }
 
 /**
- * A new replica may copy from an old one only once the old one acts on the epoch at which the movement began: from then on
- * every write that the old one acknowledges goes to the new replica too, so copy and writes together miss nothing.
+ * Checks whether a node may act as a streaming source. It must have reached the epoch at which the
+ * movement began. From then on every write that it acknowledges also goes to the new replica, so
+ * the stream and the writes together miss nothing.
  *
- * @returns why nothing may be copied from the node now, which may change; undefined: it may
+ * @returns the reason for rejecting the request, which may be temporary, or undefined if it is
+ *   allowed
  */
 export function objectionTo(
   { of, move, epoch }: Pick<CopyRequest, 'of' | 'move' | 'epoch'>,
   node: Pick<CopySight, 'self' | 'epoch' | 'trusted' | 'isUnderWay'>,
 ): string | undefined {
-  // Another node, without the rows, may live at its address by now.
+  // Another node, without the rows, may have taken over the source's address.
   if (of !== node.self) return `this node is not the streaming source (${of})`
   if (!node.trusted) return DISTRUSTED
   if (node.epoch < epoch) return `this node is still at epoch ${node.epoch}`
@@ -178,7 +193,7 @@ export function objectionTo(
     : `range movement ${move} is not in progress on this node`
 }
 
-/** Whether a question was refused by a released build, which does not know it. */
+/** Whether the peer rejected a request because its version does not have that method. */
 export function isUnknown(error: unknown): boolean {
   return error instanceof RpcError && error.code === UNKNOWN_QUESTION
 }

@@ -1,4 +1,4 @@
-/** The messages between the two sides of a copy, as bytes. */
+/** Wire formats for range streaming, row handover and snapshots. */
 import { compareBytes } from '../../base/byte-order.js'
 import { Reader, Writer } from '../../base/bytes.js'
 import {
@@ -22,7 +22,7 @@ import { KEY_BYTES, VALUE_BYTES } from '../storage.js'
 import type { Digest, Entry, Span } from '../storage.js'
 
 const HOST_BYTES = 64
-/** More than all fields take besides keys and rows. */
+/** An upper bound on the size of all fields other than keys and rows. */
 const HEAD_BYTES = 256
 
 const host = text(HOST_BYTES)
@@ -31,12 +31,12 @@ const span = { from: key, to: nullable(key) }
 
 const request = { of: host, move: text(128), epoch: varint, ...span }
 const Request = struct(request)
-/** Released sources do not read the end. */
+/** Older sources ignore the trailing flag. */
 const Patient = struct({ ...request, isPatient: flag })
 
-/** Asks a source for a span, for a movement. */
+/** Requests a span from a source, on behalf of a range movement. */
 export interface CopyRequest extends Infer<typeof Request> {
-  /** Whether the asker takes empty pieces as signs of life. Absent: no. */
+  /** Whether the requester accepts empty chunks as keepalives. Defaults to false. */
   readonly isPatient?: boolean
 }
 
@@ -50,7 +50,10 @@ export function readRequest(bytes: Uint8Array): CopyRequest | undefined {
   return beginning(Patient, bytes) ?? beginning(Request, bytes)
 }
 
-/** A question with the id of the node that is meant, because another node may have its address by now. */
+/**
+ * Wraps a request with the host ID of the intended node, because another node may have taken over
+ * its address.
+ */
 const Addressed = struct({ of: host, body: rest })
 export type Addressed = Infer<typeof Addressed>
 
@@ -62,7 +65,7 @@ export function readAddressed(bytes: Uint8Array): Addressed | undefined {
   return beginning(Addressed, bytes)
 }
 
-/** Rows that are handed over, with the epoch under which the sender does so. */
+/** Rows handed over before cleanup, with the sender's epoch. */
 const Handed = struct({ epoch: varint, by: host, rows: rest })
 export type Handed = Infer<typeof Handed>
 
@@ -75,11 +78,14 @@ export function readHanded(bytes: Uint8Array): Handed | undefined {
 }
 
 const Spanned = struct(span)
-/** Released builds do not read the end. */
+/** Older agents ignore the trailing limit. */
 const Limited = struct({ ...span, most: varint })
 
 export interface SpanAsked extends Span {
-  /** More bytes of keys and values than these need not be read: the digest differs then. Absent: all are read. */
+  /**
+   * The responder may stop after this many bytes of keys and values, since its digest must then
+   * differ. If absent, it reads the whole span.
+   */
   readonly most?: number
 }
 
@@ -104,7 +110,7 @@ export function readDigest(bytes: Uint8Array): Digest | undefined {
 
 const Bound = struct({ ...span, bounds: Bounds })
 
-/** The bounds within a span, in order. */
+/** Encodes the repair watermarks of consecutive spans. */
 export function boundsBytes(all: readonly Bounded[]): Uint8Array {
   const out = new Writer(all.reduce((sum, each) => sum + sizeOf(each) + 24, 0))
   for (const each of all) Bound.write(out, each)
@@ -119,23 +125,29 @@ export function readBounds(bytes: Uint8Array): readonly Bounded[] | undefined {
 }
 
 /**
- * A piece of a snapshot. That of a released build has the rows alone, and so begins with the length of a key, which is
- * never 0.
+ * One chunk of a snapshot stream. Its encoding starts with 0. Older agents send only rows, so their
+ * chunks start with a key length, which is never 0.
  */
 export interface SnapshotPart {
-  /** What the node knows of the rows from the piece before on: up to which time one that it lacks was deleted. */
+  /**
+   * The sender's purge watermarks for the keys since the previous chunk. A row that the sender
+   * lacks, with a timestamp up to the watermark, was deleted.
+   */
   readonly floors: readonly Floor[]
-  /** The storage keys of rows that the node has, and cannot read. */
+  /** The storage keys of corrupt rows on the sender. */
   readonly damaged: readonly Uint8Array[]
   readonly rows: readonly Entry[]
 }
 
 export interface Floor extends Span {
-  /** Epoch milliseconds. */
+  /** The purge watermark, in epoch milliseconds. */
   readonly floor: number
 }
 
-/** Bytes of floors in one piece. Rows are taken for deleted only by floors, so those left out do no harm. */
+/**
+ * Limits the watermarks in one chunk. Omitting some is safe, because a watermark can only cause a
+ * row to be treated as deleted.
+ */
 const FLOORS_BYTES = 128 * 1024
 const FLOORS_MAX = 10_000
 const Part = headed(
@@ -167,7 +179,7 @@ function sizeOf({ from, to }: Span): number {
   return from.length + (to?.length ?? 0)
 }
 
-/** The rows one after the other, each key and value after its length. */
+/** Encodes rows as consecutive length-prefixed keys and values. */
 export function packed(entries: readonly Entry[]): Uint8Array {
   const out = new Writer(
     entries.reduce((sum, { key, value }) => sum + key.length + value.length + 10, 0),
@@ -180,8 +192,9 @@ export function packed(entries: readonly Entry[]): Uint8Array {
 }
 
 /**
- * The rows in `bytes`, which they share; undefined where these are no rows in order. Entries that are too
- * small for a row are refused, because a message of junk could otherwise make millions of objects.
+ * Decodes rows as views into `bytes`. Returns undefined unless they are well-formed and in key
+ * order. Entries too small to be rows are rejected, because a malformed message could otherwise
+ * allocate millions of objects.
  */
 export function unpacked(bytes: Uint8Array): Entry[] | undefined {
   const from = new Reader(bytes)

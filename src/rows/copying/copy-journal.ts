@@ -1,25 +1,25 @@
 /**
- * A log of how far the copies of this node are, so that a movement goes on where it was after a crash. A
- * position is noted only when the rows before it are in the store. After a crash some rows may be copied
- * again, which does no harm.
+ * A journal of this node's streaming progress, so that a range movement resumes after a crash. A
+ * position is recorded only after the rows before it are stored. Some rows may therefore be
+ * streamed twice, which is harmless.
  */
 import { beginning, encoded, rest, text, union, type Infer } from '../../base/codec.js'
 import { KEY_BYTES } from '../storage.js'
 import type { Wal } from '../wal.js'
 
-/** The copy of one span from one source. */
+/** Identifies the transfer of one span from one source. */
 export interface Leg {
   readonly move: string
-  /** Names the span: the keyspace, the range, and which of its spans. */
+  /** Identifies the span by keyspace, range, and index among the range's spans. */
   readonly part: string
   /** The host id of the source. */
   readonly source: string
 }
 
-/** How far a leg is copied: up to a key, or to its end. */
+/** How far a span has been transferred: up to a key, or completely. */
 export type Reached = { readonly kind: 'key'; readonly key: Uint8Array } | { readonly kind: 'end' }
 
-/** The log is rewritten when it has more notes than this: only the last one of each leg is needed. */
+/** A longer log is compacted to the last record of each transfer. */
 const NOTES = 10_000
 const NAME_BYTES = 256
 
@@ -31,7 +31,9 @@ type Reaching = Exclude<Note, { kind: 'over' }>
 
 export class CopyJournal {
   private readonly wal: Wal
-  /** The last note of each leg; bounded by the movements of the record and their ranges. */
+  /**
+   * The last record of each transfer; bounded by the ranges of the movements in the ring record.
+   */
   private readonly legs = new Map<string, Reaching>()
 
   private constructor(wal: Wal) {
@@ -47,17 +49,17 @@ export class CopyJournal {
     return journal
   }
 
-  /** How far a leg is copied; undefined where it has not begun. */
+  /** Returns undefined if the transfer has no recorded progress. */
   reached(of: Leg): Reached | undefined {
     return this.legs.get(nameOf(of))
   }
 
-  /** Notes how far a leg is copied. The note is on the disk when this resolves. */
+  /** Resolves when the progress is durable. */
   async note(of: Leg, reached: Reached): Promise<void> {
     await this.write({ ...of, ...reached })
   }
 
-  /** Forgets movements that are over. */
+  /** Forgets finished movements, and trims or compacts the log. */
   async settle(isUnderWay: (move: string) => boolean): Promise<void> {
     for (const move of new Set([...this.legs.values()].map((each) => each.move)))
       if (!isUnderWay(move)) await this.write({ kind: 'over', move })
@@ -89,7 +91,7 @@ export function noteBytes(note: Note): Uint8Array {
   return encoded(Note, note, 4 * NAME_BYTES + KEY_BYTES)
 }
 
-/** The note in a record of the log; undefined for one that a later release has written. */
+/** Returns undefined for a record in an unknown format, written by a later version. */
 export function readNote(bytes: Uint8Array): Note | undefined {
   return beginning(Note, bytes)
 }

@@ -1,13 +1,14 @@
 /**
- * Copies the ranges that movements bring to this node. The node says which ranges, and from which replicas; it is told when
- * all ranges of a movement are here. Who owns a range is not decided here. `copy-answers.ts` is the other side.
+ * The receiving side of range streaming. The node specifies which ranges to fetch from which
+ * replicas, and is notified when all ranges of a movement have arrived. Ownership is not decided
+ * here. `copy-answers.ts` is the source side.
  *
- * - A movement: its ranges are copied a few at a time.
- * - A range: from one source after another, until the copies make up a whole replica. After an error it says what it waits
- *   for, and is tried again later.
- * - A span of keys from one source, in two passes. The first streams all rows, and notes now and then how far it is. The
- *   second compares digests batch by batch. Where they differ, because of new writes or a faulty disk, the rows are fetched
- *   again.
+ * - A movement streams a few of its ranges at a time.
+ * - A range is streamed from one source after another, until the data amounts to a complete
+ *   replica. After an error, it reports what it is waiting for and is retried later.
+ * - A span is streamed from a source in two passes. The first fetches all rows, with periodic
+ *   checkpoints. The second compares digests batch by batch, and refetches batches that differ
+ *   because of new writes or a faulty disk.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -45,7 +46,6 @@ import {
 } from './copy-bytes.js'
 import type { CopyJournal, Leg } from './copy-journal.js'
 
-/** What rows are copied with. */
 interface Means {
   readonly storage: Storage
   readonly versions: VersionedStore
@@ -56,23 +56,26 @@ interface Means {
 // ---- A movement ----
 
 export interface MoverSettings {
-  /** The most bytes a second that this node copies; 0 for no limit. */
+  /** The total inbound limit in bytes per second; 0 for no limit. */
   readonly rate: number
-  /** The most bytes a second from any one node; 0 for no limit. */
+  /** The limit per source in bytes per second; 0 for no limit. */
   readonly linkRate: number
-  /** How many ranges are copied at a time. */
+  /** How many ranges are streamed concurrently. */
   readonly parallel: number
 }
 
 export interface MoverParts extends Means {
   readonly sight: CopySight
   readonly settings: MoverSettings
-  /** Whether clients are being served: copies give way to them. */
+  /** Whether client requests are being served, in which case streaming backs off. */
   readonly isBusy?: () => boolean
-  /** Whether the disk has lost rows, perhaps some that the journal counts as copied: a floor would call them deleted. */
+  /**
+   * Whether the disk has lost rows, possibly ones that the journal counts as streamed. Adopting a
+   * purge watermark would make those rows look deleted.
+   */
   readonly hasLost?: () => boolean
   readonly time: WorkerClock
-  /** Told when all rows of a movement are on the disk here. */
+  /** Called when all rows of a movement are durable on this node. */
   readonly copied: (move: string) => void
 }
 
@@ -80,7 +83,7 @@ interface Job {
   readonly move: string
   readonly copies: readonly RangeCopy[]
   readonly begun: number
-  /** The part that was here when this process began with the movement. */
+  /** The fraction that had already been streamed when this process started the job. */
   readonly fraction: number
 }
 
@@ -88,11 +91,11 @@ export class Mover {
   private readonly parts: MoverParts
   private readonly time: WorkerClock
   private readonly pace: Pace
-  /** The pace for each source; bounded by the members. */
+  /** The rate limiter of each source; bounded by the members. */
   private readonly links = new Map<HostId, Pace>()
-  /** The movements under way, by id; bounded by those of the record. */
+  /** Active movements by ID; bounded by the movements in the ring record. */
   private readonly jobs = new Map<string, Job>()
-  /** Start the ranges that wait for their turn; bounded by the ranges of the jobs. */
+  /** Callbacks of the ranges waiting for a free slot; bounded by the ranges of the jobs. */
   private readonly waiting: (() => void)[] = []
   private running = 0
   private readonly ending = new Stop()
@@ -132,16 +135,20 @@ export class Mover {
     if (done.every(Boolean)) this.parts.copied(move)
     await this.parts.journal
       .settle((each) => this.parts.sight.isUnderWay(each))
-      // A journal that cannot forget the movement now does so with the next one.
+      // If the journal cannot be pruned now, that happens after the next movement.
       .catch(() => undefined)
   }
 
-  /** @returns whether the range is here; false: the movement is no longer under way */
+  /**
+   * Streams a range, retrying after failures.
+   * @returns true once the range is complete, false if the movement ended first
+   */
   private async copied(copy: RangeCopy): Promise<boolean> {
     for (;;) {
       const next = await this.inTurn(() => copy.run())
       if (typeof next === 'boolean') return next
-      // Another range may go on meanwhile: the source of this one may be away for days.
+      // Wait outside the slot, so that other ranges proceed: this range's source may be down for
+      // days.
       await this.time.sleep(next, this.ending)
     }
   }
@@ -163,14 +170,14 @@ export class Mover {
     return new Pace(rate, this.time, this.parts.isBusy)
   }
 
-  /** Runs at most `parallel` copies at a time; the others wait in order. */
+  /** Runs at most `parallel` transfers at a time. The rest wait in FIFO order. */
   private async inTurn<T>(run: () => Promise<T>): Promise<T> {
     if (this.running < this.parts.settings.parallel) this.running++
     else await new Promise<void>((resolve) => this.waiting.push(resolve))
     try {
       return await run()
     } finally {
-      // The place goes to the next one, so that nobody who comes at this moment gets it too.
+      // Pass the slot directly to the next waiter, so that a new arrival cannot also take it.
       const next = this.waiting.shift()
       if (next === undefined) this.running--
       else next()
@@ -184,7 +191,7 @@ function progressOf({ move, copies, begun, fraction: before }: Job, now: Millis)
   const gained = fraction - before
   const bytesLeft = gained > 0 ? Math.round((bytes * (1 - fraction)) / gained) : null
   const seconds = (now - begun) / 1000
-  // Several ranges often wait for the same reason, which is given once.
+  // Deduplicate, because several ranges often wait for the same reason.
   const causes = new Map(
     copies.flatMap(({ trouble }) => (trouble ? [[trouble.why, trouble.cause] as const] : [])),
   )
@@ -208,7 +215,7 @@ function fractionOf(copies: readonly RangeCopy[]): number {
 
 // ---- A range ----
 
-/** The longest silence of a source that was silent before, in milliseconds. */
+/** The source timeout doubles after each expiry, up to this limit. */
 const SILENCE_MAX = 240_000
 
 interface RangeParts extends MoverParts {
@@ -223,17 +230,17 @@ interface CopyTrouble {
 
 class RangeCopy {
   readonly task: CopyTask
-  /** Bytes of rows that have arrived since this process started. */
+  /** Bytes of rows received since this process started. */
   bytes = 0
-  /** What the copy waits for; undefined while it goes on. */
+  /** Why the transfer is blocked; undefined while it is making progress. */
   trouble: CopyTrouble | undefined
   private readonly move: string
   private readonly epoch: number
   private readonly parts: RangeParts
-  /** The range as spans of keys: at most two, where it goes around the end of the ring. */
+  /** The range as key spans: two if it wraps around the ring, otherwise one. */
   private readonly spans: readonly Span[]
   private readonly sources: RangeSources
-  /** How much is here of what the present source has, 0..1. */
+  /** The fraction received from the current source, 0..1. */
   private current = 0
   private over = false
   private silence = SILENCE
@@ -245,7 +252,7 @@ class RangeCopy {
     this.parts = parts
     this.sources = new RangeSources(task)
     this.spans = spansOf(task.keyspace, task.range)
-    // What was copied to its end before this process began is here, also if its source is away by now.
+    // A source that was fully streamed before a restart still counts, even if it is down now.
     const isHere = (source: HostId): boolean =>
       this.spans.every((_, i) => parts.journal.reached(this.legOf(i, source))?.kind === 'end')
     const { source, others } = task
@@ -253,7 +260,10 @@ class RangeCopy {
       if (isHere(each)) this.sources.took(each)
   }
 
-  /** How much of the range is here, 0..1, estimated from the last token: keys are spread evenly over tokens. */
+  /**
+   * The completed fraction, 0..1. It is estimated from the last token received, since keys are
+   * spread evenly over tokens.
+   */
   get fraction(): number {
     if (this.over) return 1
     const { copied } = this.sources
@@ -263,10 +273,10 @@ class RangeCopy {
   }
 
   /**
-   * Copies as far as it can now.
+   * Streams as much as is currently possible.
    *
-   * @returns true when the range is here, false when the movement is no longer under way, else how long to wait for the
-   *   next try
+   * @returns true if the range is complete, false if the movement has ended, or else the delay
+   *   before the next attempt
    */
   async run(): Promise<boolean | Millis> {
     const { sight, stop } = this.parts
@@ -296,7 +306,8 @@ class RangeCopy {
         const request = this.requestFor(span, source)
         const bounds = await boundsOf(address, request, this.parts.rpc)
         await this.adopt(bounds, false)
-        // A refill copies a range that this node already keeps. It deletes nothing: the source may have lost rows.
+        // A refill streams a range that this node already owns. It must not delete local rows,
+        // because the source may have lost some.
         const gone = this.task.refills === true ? [] : bounds
         const onWhole = (): Promise<void> => this.adopt(bounds, true)
         const parts = { ...this.partsFor(source), bounds: gone, onWhole }
@@ -308,7 +319,8 @@ class RangeCopy {
       return true
     } catch (error) {
       this.trouble = this.troubleOf(error, source)
-      // A source of a released build does not say that it waits for its pace.
+      // Older sources send no keepalives while rate-limited, so allow more time on the next
+      // attempt.
       if (error instanceof RpcError && error.trouble === 'timeout')
         this.silence = Math.min(2 * this.silence, SILENCE_MAX)
       return false
@@ -316,8 +328,9 @@ class RangeCopy {
   }
 
   /**
-   * Takes over bounds of the source, unless the movement is over when the store comes to it. This node may have deleted
-   * the rows by then, and a floor without them would have the next copy of the range leave them out.
+   * Adopts the source's repair watermarks, unless the movement has ended by the time the store
+   * applies the change. This node may have deleted the rows by then, and a leftover purge watermark
+   * would make the next transfer of the range discard them.
    */
   private async adopt(bounds: readonly Bounded[], isWhole: boolean): Promise<void> {
     for (const each of bounds) {
@@ -351,7 +364,7 @@ class RangeCopy {
   private fractionAt(key: Uint8Array): number {
     const { range } = this.task
     const share = shareOf(range)
-    // A range that goes around the end of the ring is copied from the least token on.
+    // A range that wraps around the ring is streamed starting from the minimum token.
     const first = tokenIn(this.spans[0]?.from ?? key) ?? MIN_TOKEN
     const since = shareBetween(range.left, tokenIn(key) ?? first) - shareBetween(range.left, first)
     return (since < 0 ? since + share : since) / share
@@ -371,7 +384,7 @@ class RangeCopy {
   }
 }
 
-/** Causes by the code with which a source refuses a copy. */
+/** Maps the error codes of a source's rejection to causes. */
 const CAUSES: Readonly<Record<string, CopyCause>> = {
   'row.damaged': 'row',
   'storage.damaged': 'damaged',
@@ -383,18 +396,21 @@ function causeOf(error: StorageError): CopyCause {
   return error.trouble === 'full' || error.trouble === 'damaged' ? error.trouble : ''
 }
 
-// ---- Where a range comes from ----
+// ---- Source selection ----
 
 /**
- * The wait after a failed try. It doubles up to the longest, after which a source is soon noticed.
+ * The retry delay doubles after each failure. The maximum is low, so that a recovered source is
+ * soon noticed.
  */
 const FIRST_WAIT: Millis = 200
 const LONGEST_WAIT: Millis = 5000
 
-/** Decides which replica a range is copied from next, when to try again, and when the copy is complete. */
+/**
+ * Decides which replica to stream a range from next, when to retry, and when the range is complete.
+ */
 export class RangeSources {
   private readonly task: CopyTask
-  /** The sources whose copy of the whole range is on the disk here; bounded by the replicas. */
+  /** The sources from which the whole range has been streamed; bounded by the replicas. */
   private readonly done = new Set<HostId>()
   private wait = FIRST_WAIT
 
@@ -406,12 +422,13 @@ export class RangeSources {
     return this.done.size
   }
 
-  /** What to do next. If the keyspace was dropped meanwhile the copy is complete. */
+  /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
   next(sight: Pick<CopySight, 'isDown' | 'givesRows' | 'isKept'>): NextSource {
     const { task, done } = this
     if (!sight.isKept(task.keyspace)) return { kind: 'copied' }
     const next = nextSource(task, done, (hostId) => !sight.givesRows(hostId))
-    // A replica whose disk is an old copy, or fails, is asked last: its refusal says what the copy waits for.
+    // As a last resort, try replicas whose disk is stale or failing. Their rejection explains what
+    // the transfer is waiting for.
     return next.kind === 'waits' ? nextSource(task, done, (hostId) => sight.isDown(hostId)) : next
   }
 
@@ -420,7 +437,10 @@ export class RangeSources {
     this.wait = FIRST_WAIT
   }
 
-  /** A try has failed. @returns how long to wait before the next */
+  /**
+   * Records a failed attempt.
+   * @returns the delay before the next attempt
+   */
   failed(): Millis {
     const { wait } = this
     this.wait = Math.min(wait * 2, LONGEST_WAIT)
@@ -429,10 +449,10 @@ export class RangeSources {
 }
 
 /**
- * Which replica a range is copied from. The replica that loses the range comes first: then every
- * acknowledged write has as many copies afterwards as before. If that replica is dead, enough of
- * the others are merged to include every write acknowledged at QUORUM; any single one may have
- * missed it.
+ * The next step in streaming a range. The replica that gives up the range is preferred, because
+ * every acknowledged write then keeps its number of replicas. If that replica is down, enough of
+ * the others are merged to include every write acknowledged at QUORUM, since any single one may
+ * have missed a write.
  */
 type NextSource =
   | { readonly kind: 'copied' }
@@ -440,8 +460,9 @@ type NextSource =
   | { readonly kind: 'waits'; readonly for: readonly HostId[] }
 
 /**
- * @param done the sources that have been copied to the end
- * @param isDown whether a member is of no use as a source
+ * Chooses the next source for a range.
+ * @param done the sources that have been fully streamed
+ * @param isDown whether a member is unusable as a source
  */
 export function nextSource(
   task: Pick<CopyTask, 'source' | 'others' | 'quorums'>,
@@ -465,34 +486,47 @@ export function nextSource(
 // ---- A span from one source ----
 
 /**
- * Batches that are written at a time, so that the stream need not wait for the disk. As a rule a batch has up to
- * 256 KiB (SCAN_BYTES), and these take 1 MiB.
+ * Batches written concurrently, so that the stream need not wait for the disk. A batch normally has
+ * up to 256 KiB (`SCAN_BYTES`), for a total of 1 MiB.
  */
 const WINDOW = 4
-/** Bytes between two notes of how far the copy is; after a crash at most these are copied again. */
+/** Bounds how much is streamed again after a crash. */
 const NOTED = 8 * 1024 * 1024
 /**
- * The longest silence of a source, in milliseconds; the range is then tried again. A source that waits for its pace says
- * so sooner. An agent that restarts is mostly back by then, and the stream goes on where it broke.
+ * The range is retried if the source sends nothing for this long. A rate-limited source sends
+ * keepalives more often. A restarting agent is usually back within this time, and the stream then
+ * resumes where it broke.
  */
 const SILENCE = 15_000
 
 export interface SpanParts extends Means {
-  /** The floors of the source. Rows below them that the source does not have were deleted. */
+  /**
+   * The source's repair watermarks. Rows below its purge watermark that the source lacks were
+   * deleted.
+   */
   readonly bounds?: readonly Bounded[]
-  /** The pace of this node and that of the link: bytes wait for both. */
+  /** The node's and the link's rate limiters. Both apply. */
   readonly paces: readonly Pace[]
-  /** The longest silence of the source, instead of SILENCE. */
+  /** How long the source may be silent. Defaults to `SILENCE`. */
   readonly silence?: Millis
-  /** Whether the movement is still under way. Once it is over this node may delete what it has of the span. */
+  /**
+   * Whether the movement is still in progress. Once it has ended, this node may delete its rows of
+   * the span.
+   */
   readonly isWanted: () => boolean
-  /** Told of each batch of the first pass: its bytes, and its last key. */
+  /** Called for each batch of the first pass, with its size and last key. */
   readonly onRows: (bytes: number, key: Uint8Array) => void
-  /** Awaited once all rows are here, before the journal says so: after a crash nothing more is done for such a span. */
+  /**
+   * Awaited after all rows have arrived but before the journal records that, because a span
+   * recorded as complete is skipped after a crash.
+   */
   readonly onWhole?: () => Promise<void>
 }
 
-/** Resolves when all rows that the source has of the span are on the disk here, or newer versions of them. */
+/**
+ * Streams a span from one source. Resolves when all of the source's rows, or newer versions of
+ * them, are durable here.
+ */
 export async function copySpan(
   from: Address,
   request: CopyRequest,
@@ -509,9 +543,9 @@ export async function copySpan(
 }
 
 /**
- * The bounds that the source keeps for the parts of the span, see `Bounds`: the promise, up to which it takes no new
- * writes, and the floor, up to which a row that it lacks was deleted. A program of feature level 1 keeps none, and does
- * not know the question.
+ * Fetches the source's repair watermarks for the span: the write barrier, up to which it accepts no
+ * new writes, and the purge watermark, up to which a missing row was deleted. Agents at feature
+ * level 1 have no watermarks and do not know the method.
  */
 async function boundsOf(
   from: Address,
@@ -534,7 +568,10 @@ interface Written {
   readonly key: Uint8Array
 }
 
-/** The first pass. @param note is told up to which key all rows are in the store */
+/**
+ * The first pass: streams and stores all rows.
+ * @param note called with a key up to which all rows are stored
+ */
 async function fetchAll(
   from: Address,
   request: CopyRequest,
@@ -542,7 +579,7 @@ async function fetchAll(
   note: (key: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const { versions, onRows } = parts
-  /** In the order of the keys; a write that has failed stays the first. */
+  /** In key order. A failed write stays at the head, so that no checkpoint passes it. */
   const writing: Written[] = []
   let unnoted = 0
   let last: Uint8Array | undefined
@@ -567,7 +604,8 @@ async function fetchAll(
     for await (const { bytes, position } of piecesOf(from, ROWS, request, parts)) {
       await inPace(bytes, parts)
       const done = versions.mergeRun(rowsIn(bytes))
-      // `settle` throws the error of a write; until then it must not count as unhandled.
+      // The error is thrown when the write is awaited later. Until then it must not count as
+      // unhandled.
       done.catch(() => undefined)
       writing.push({ done, bytes: bytes.length, key: position })
       onRows(bytes.length, position)
@@ -575,17 +613,17 @@ async function fetchAll(
     }
     await settle(0)
   } catch (error) {
-    // The next try goes on from here: a slow source would else never come to the end.
+    // Checkpoint for the next attempt. Otherwise a transfer from a slow source might never finish.
     await settle(0).catch(() => undefined)
     await noteLast().catch(() => undefined)
     throw error
   } finally {
-    // After an error the other writes are awaited too, so that none goes on after this function has ended.
+    // After an error, await the other writes too, so that none outlives this function.
     await Promise.allSettled(writing.map(({ done }) => done))
   }
 }
 
-/** What a source sends of a span, without its signs of life. */
+/** Yields the chunks that a source sends for a span, skipping keepalives. */
 async function* piecesOf(
   from: Address,
   method: string,
@@ -597,7 +635,11 @@ async function* piecesOf(
     if (piece.bytes.length > 0) yield piece
 }
 
-/** Waits until rows may be stored. @throws {Error} where the movement has ended meanwhile: they would stay for good */
+/**
+ * Waits for the rate limiters before rows are stored.
+ * @throws {Error} if the movement has ended meanwhile, since the rows would then never be cleaned
+ *   up
+ */
 async function inPace(bytes: Uint8Array, { paces, isWanted }: SpanParts): Promise<void> {
   for (const pace of paces) await pace.take(bytes.length)
   if (!isWanted()) throw new Error('the range movement has ended')
@@ -617,10 +659,16 @@ async function compare(from: Address, request: CopyRequest, parts: SpanParts): P
   await shed(rest, new Set(), parts)
 }
 
-/** Fetches a batch that differed, and checks that the store has its rows afterwards, or newer ones. */
+/**
+ * Refetches a batch whose digest differed, and checks that the store then has its rows or newer
+ * versions.
+ */
 async function fetchAgain(from: Address, request: CopyRequest, parts: SpanParts): Promise<void> {
   const { versions } = parts
-  /** The keys of the rows of the source, of which a bid alone is none; bounded by a batch. */
+  /**
+   * The keys of the source's rows, excluding entries that hold only a fencing token; bounded by one
+   * batch.
+   */
   const theirs = new Set<string>()
   for await (const { bytes } of piecesOf(from, ROWS, request, parts)) {
     await inPace(bytes, parts)
@@ -638,7 +686,10 @@ async function fetchAgain(from: Address, request: CopyRequest, parts: SpanParts)
   await shed(request, theirs, parts)
 }
 
-/** Deletes rows that were deleted elsewhere while this node did not keep the range. @param theirs keys of the source */
+/**
+ * Deletes local rows that were deleted elsewhere while this node did not own the range.
+ * @param theirs the keys that the source has
+ */
 async function shed(
   span: Span,
   theirs: ReadonlySet<string>,
@@ -658,26 +709,27 @@ function rowsIn(bytes: Uint8Array): Entry[] {
   return entries
 }
 
-// ---- What a new replica takes over besides rows ----
+// ---- Repair watermarks on a new replica ----
 
 /**
- * The change of the bounds of a new replica. It takes the promise before the first row, and the
- * floor only after the last: below a floor a missing row counts as deleted, and during the copy
- * rows are missing that were never deleted.
+ * Returns the watermark update for a new replica. It adopts the write barrier before the first row,
+ * but the purge watermark only after the last: below that watermark a missing row counts as
+ * deleted, and during streaming many rows are still missing.
  *
- * @param isWhole all rows of the source have been copied
+ * @param isWhole whether all rows of the source have been streamed
  */
 export function adopted(bounds: Bounds, isWhole: boolean): (held: Bounds) => Bounds {
   return raised(isWhole ? bounds : { promise: bounds.promise })
 }
 
 /**
- * The rows that the new replica must delete: it holds them, its source does not, and they lie at or
- * below the floor of the source. It may have kept the range once before, and all others may have dropped their
- * tombstones since. The token of a lock that was shown for such a row stays, so that lower tokens are still refused.
+ * Returns the rows that a new replica must delete: those that the source lacks and that are at or
+ * below the source's purge watermark. The replica may have owned the range before, and all other
+ * replicas may since have purged the tombstones. A row's fencing token is kept, so that lower
+ * tokens are still rejected.
  *
- * @param extra what the new replica holds and its source does not
- * @param source the bounds of the source, in parts of the range
+ * @param extra the rows that the new replica has and the source lacks
+ * @param source the source's watermarks for the range
  */
 export function outlived(extra: readonly Entry[], source: readonly Bounded[]): readonly Removal[] {
   return extra.flatMap(({ key, value }) => {

@@ -1,6 +1,6 @@
 /**
- * One node's part of a snapshot while it is merged with the others: which rows it has near the place that the merge has
- * reached, which of them it cannot read, and which it knows to be deleted.
+ * One node's input to the merge of a snapshot. Around the merge's current key, it tracks which rows
+ * the node has, which of them are corrupt, and which missing rows the node knows to be deleted.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import { countFirst } from '../../base/place.js'
@@ -11,18 +11,27 @@ import type { Floor, SnapshotPart } from './copy-bytes.js'
 
 export class SnapshotSource {
   private readonly parts: AsyncIterable<SnapshotPart>
-  /** The rows of the last piece that had any; bounded by a piece. */
+  /** The rows of the last non-empty chunk; bounded by one chunk. */
   private rows: readonly Entry[] = []
-  /** The floors since the piece before that one, in order; bounded by the copies of the node. */
+  /**
+   * The purge watermarks received since the previous non-empty chunk, in key order; bounded by the
+   * node's ranges.
+   */
   private floors: readonly Floor[] = []
-  /** The keys of damaged rows that the merge has not passed, in order; bounded by what its disk has damaged. */
+  /**
+   * Sorted keys of the corrupt rows that the merge has not passed yet; bounded by the node's
+   * corrupt rows.
+   */
   private damaged: readonly Uint8Array[] = []
 
   constructor(parts: AsyncIterable<SnapshotPart>) {
     this.parts = parts
   }
 
-  /** The rows, for the merge: it asks for the next ones once it has taken the last. */
+  /**
+   * Yields the row batches. The merge requests the next batch only after it has consumed the
+   * current one.
+   */
   async *batches(): AsyncGenerator<readonly Entry[], void> {
     let floors: readonly Floor[] = []
     for await (const part of this.parts) {
@@ -38,7 +47,7 @@ export class SnapshotSource {
     this.floors = floors
   }
 
-  /** Whether it has a version of a row, readable or not. */
+  /** Whether the node has a version of the row, even a corrupt one. */
   has(key: Uint8Array): boolean {
     const row = this.rows[countFirst(this.rows, (each) => compareBytes(each.key, key) <= 0) - 1]
     if (row === undefined || compareBytes(row.key, key) !== 0) return this.isDamaged(key)
@@ -51,12 +60,14 @@ export class SnapshotSource {
     return found !== undefined && compareBytes(found, key) === 0
   }
 
-  /** The damaged rows up to a key, or all that are left. */
+  /** Includes `key` itself. Without a key, returns all remaining corrupt keys. */
   damagedTo(key?: Uint8Array): readonly Uint8Array[] {
     return key === undefined ? this.damaged : this.damaged.slice(0, countTo(this.damaged, key))
   }
 
-  /** The time up to which the node knows a row as deleted that it lacks; 0: it knows nothing. */
+  /**
+   * Returns the time up to which a row missing on this node counts as deleted; 0 if there is none.
+   */
   floorAt(key: Uint8Array): number {
     const next = countFirst(this.floors, ({ from }) => compareBytes(from, key) <= 0)
     const found = this.floors[next - 1]
@@ -69,7 +80,7 @@ export class SnapshotSource {
   }
 }
 
-/** How many of some keys, which are in order, are not above one. */
+/** Counts the sorted `keys` that are less than or equal to `key`. */
 function countTo(keys: readonly Uint8Array[], key: Uint8Array): number {
   return countFirst(keys, (each) => compareBytes(each, key) <= 0)
 }

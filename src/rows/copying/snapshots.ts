@@ -1,7 +1,7 @@
 /**
- * All rows of a cluster for a backup. Each node streams a snapshot of its store, and the agent that was asked
- * merges them. For each node that is down, and each row that a node cannot read, enough other replicas must have
- * the rows. What reads at QUORUM would not return, because it was deleted, is left out.
+ * Reads all rows of a cluster for a backup. Each node streams a snapshot of its store, and the
+ * coordinating agent merges the streams. If a node is down or a row is corrupt, enough other
+ * replicas must have the affected rows. Rows that a QUORUM read would treat as deleted are omitted.
  */
 import { majority, type RingRecord } from '../../cluster/record/record.js'
 import { newestOf } from '../store/newest.js'
@@ -37,9 +37,12 @@ import { SnapshotSource } from './snapshot-source.js'
 import type { Pace } from '../pace.js'
 
 const METHOD = 'snapshot/rows'
-/** The longest silence of a node, which may have to wait for its disk and for its pace. */
+/** How long a node may be silent, since it may be waiting for its disk or its rate limiter. */
 const SILENCE = { timeout: 30_000 }
-/** Asks for pieces that also have floors, and go on behind damaged rows. Released builds do not look at it. */
+/**
+ * Requests chunks that include purge watermarks and continue past corrupt rows. Older agents ignore
+ * the flag.
+ */
 const IN_PARTS = Uint8Array.of(1)
 
 export interface SnapshotParts {
@@ -47,29 +50,29 @@ export interface SnapshotParts {
   readonly versions: Pick<VersionedStore, 'boundsNow'>
   readonly rpc: Rpc
   readonly sight: NodeSight
-  /** Limits all that this node sends of its rows. */
+  /** Limits the rate of all rows that this node streams out. */
   readonly pace: Pace
 }
 
-/** Which members can be asked for rows. */
+/** Which members can supply rows for a snapshot (`there`), and which cannot (`away`). */
 export interface Holders {
   readonly there: readonly HostId[]
   readonly away: readonly HostId[]
-  /** Keyspaces of which rows may be missing, because too many of their replicas are away. */
+  /** Keyspaces that may be missing rows, because too many of their replicas are unavailable. */
   readonly short: readonly string[]
 }
 
-/** A node that waits for its pace is not silent. */
+/** Sent while waiting for the rate limiter, so that the reader does not time out. */
 const ALIVE: SnapshotPart = { floors: [], damaged: [], rows: [] }
 
-/** Takes the label of a keyspace of which a row may be missing. */
+/** Called with the label of a keyspace from which a row may be missing. */
 type Partly = (keyspace: string) => void
 
 type Sources = ReadonlyMap<HostId, SnapshotSource>
 
 export class Snapshots implements Pick<Service, 'stream'> {
   private readonly parts: SnapshotParts
-  /** Snapshots that read the rows of this node now. */
+  /** The number of snapshots currently reading this node's rows. */
   private readers = 0
 
   constructor(parts: SnapshotParts) {
@@ -81,7 +84,10 @@ export class Snapshots implements Pick<Service, 'stream'> {
     return this.readers > 0
   }
 
-  /** The rows of this node. A stream that broke off is not resumed: it would go on with a newer snapshot. */
+  /**
+   * Streams this node's rows. A broken stream is not resumed, because it would continue from a
+   * newer snapshot.
+   */
   async *stream(method: string, body: Uint8Array, from: Uint8Array): AsyncGenerator<Piece, void> {
     const { sight } = this.parts
     if (method !== METHOD) throw unknownStream(method)
@@ -101,10 +107,11 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   /**
-   * The newest version of each row of some members, tombstones included.
+   * Yields the newest version of each row on the given members, including tombstones.
    *
-   * @param partial is told the keyspace of each row that too few members can read. Absent: none may be missing
-   * @throws {Error} where a member breaks off, or such a row is not to be missing
+   * @param partial called with the keyspace of each row that too few members can read. If absent,
+   *   such a row is an error
+   * @throws {Error} if a member's stream fails, or a row is unreadable and `partial` is absent
    */
   async *rowsOf(hostIds: readonly HostId[], partial?: Partly): AsyncGenerator<Entry, void> {
     const { self } = this.parts.sight
@@ -124,9 +131,10 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   /**
-   * Which members are up, and whether their rows are enough.
+   * Determines which members can supply rows, and whether they cover every keyspace.
    *
-   * @param partial whether this node counts also while its disk may be an old copy, as after a start without a majority
+   * @param partial whether to include this node even if its disk may be stale, as after a start
+   *   without a quorum
    */
   holders(record: RingRecord, partial: boolean): Holders {
     const { sight } = this.parts
@@ -139,13 +147,18 @@ export class Snapshots implements Pick<Service, 'stream'> {
       const placement = placed(ringOf(record), replication)
       let least = placement.width
       eachLacking(placement, away, (_, left) => (least = Math.min(least, left)))
-      // A write is on a majority of the replicas: those that are left must always include one of them.
+      // Each write is on a majority of the replicas, so the remaining replicas must intersect every
+      // majority.
       return least + majority(placement.width) <= placement.width
     })
     return { there, away: [...away], short: short.map(({ name }) => name) }
   }
 
-  /** @throws {Error} where rows up to a key cannot be read by so many replicas that a write may be missing */
+  /**
+   * Checks the corrupt rows up to a key.
+   * @throws {Error} if too few replicas of a row are intact to rule out a missing write, unless
+   *   `partial` is given
+   */
   private check(sources: Sources, partial?: Partly, upTo?: Uint8Array): void {
     for (const [hostId, source] of sources)
       for (const key of source.damagedTo(upTo)) {
@@ -161,13 +174,16 @@ export class Snapshots implements Pick<Service, 'stream'> {
       }
   }
 
-  /** Whether a row was deleted, and the members that still have it are those that have missed it: see `Bounds`. */
+  /**
+   * Whether a row was deleted and its tombstone purged, so that the members that still have the row
+   * merely missed the deletion. See `Bounds`.
+   */
   private isGone({ key, value }: Entry, sources: Sources): boolean {
     const place = placeOf(value)
     const replicas = this.replicasOf(key)
     const asked = replicas.flatMap((hostId) => sources.get(hostId) ?? [])
     const isKnown = asked.some((source) => !source.has(key) && source.floorAt(key) >= place)
-    // Where most replicas have it, the one that lacks it has lost it.
+    // If a majority has the row, the replica without it has lost it.
     return isKnown && asked.filter((source) => source.has(key)).length < majority(replicas.length)
   }
 
@@ -187,13 +203,17 @@ export class Snapshots implements Pick<Service, 'stream'> {
     }
   }
 
-  /** The rows of this node, with the floors that held from the beginning until they were read. */
+  /**
+   * Scans this node's rows, together with the purge watermarks that held from the start of the scan
+   * until each row was read.
+   */
   private async *scanned(): AsyncGenerator<SnapshotPart, void> {
     const { storage, versions, pace } = this.parts
     let floors = await versions.boundsNow()
     let { from } = ALL_ROWS
     const upTo = async (to: Uint8Array | null): Promise<readonly Floor[]> => {
-      // A range that this node has given away meanwhile lacks its rows, and has no floor any more.
+      // Take the minimum, because a range given away during the scan has lost both its rows and its
+      // watermark.
       floors = floors.lowered(await versions.boundsNow())
       const parts = floors.within({ from, to }).filter(({ bounds }) => bounds.floor > 0)
       from = to ?? from

@@ -1,13 +1,14 @@
 /**
- * Publishes whether this node is up to date. Coordinators ask a replica that is behind last.
+ * Publishes whether this replica is up to date. Coordinators contact replicas that are behind last.
  *
- * After a start the node is behind until every member that is up says that it has no hints for it. A member
- * that comes up is asked too, because it may have taken this node for down. So is one that tells of misses without
- * hints: the node is then behind until repair has proved its copies up to that time. Where its rows turn out to be an
- * older copy, such as a restored disk, or its disk has lost some, it is behind until all of them were compared.
+ * After a start, the node is behind until every live member confirms that it has no hints for it. A
+ * member that comes up is polled too, because it may have considered this node down. So is a member
+ * that reports missed writes without hints; the node is then behind until repair has covered that
+ * time. If its disk turns out to be stale (restored from a backup, say) or has lost rows, it is
+ * behind until all rows have been repaired.
  *
- * A node that is behind still answers. The other replicas have the writes that it lacks, and if it were silent,
- * no quorum could read while one more replica is down.
+ * A node that is behind still serves requests. Other replicas have the writes that it lacks, and
+ * without it no quorum read could succeed while one more replica is down.
  */
 import { beginning, encoded, struct, varint, type Infer } from '../../base/codec.js'
 import type { Millis } from '../../base/machine.js'
@@ -30,12 +31,13 @@ import type { HostId } from '../../gossip/identity.js'
 import { Stop, type WorkerClock } from '../../base/timers.js'
 
 const LEFT = 'hints/left'
-/** Milliseconds between two questions to members that have hints. */
 const PERIOD = 1000
 const ASKED = { timeout: 5000 }
-/** A round proves rows up to a minute before it, and clocks are assumed to differ by less than another minute. */
+/**
+ * A repair round covers rows up to one minute before it, and clocks are assumed to differ by less
+ * than another minute.
+ */
 const PROOF_LAG: Millis = 120_000
-/** Members asked at a time. */
 const AT_ONCE = 16
 
 export interface CatchUpParts {
@@ -47,12 +49,15 @@ export interface CatchUpParts {
     'self' | 'record' | 'trusted' | 'isPresent' | 'addressOf' | 'keepsRows' | 'time' | 'said'
   >
   readonly time: WorkerClock
-  /** The floor that its copies had to reach when an earlier run found that they are older ones, in epoch milliseconds. */
+  /**
+   * Set if a previous run found the disk stale: the time that repair must reach, in epoch
+   * milliseconds.
+   */
   readonly earlier?: Millis | undefined
   readonly command: (command: NodeCommand) => void
-  /** Begins to give other nodes the rows for which there are hints here. */
+  /** Starts replaying this node's hints to other nodes. */
   readonly play: () => void
-  /** Told when a node has all rows that it missed by the word of this one. */
+  /** Called when this node knows of no more writes that a replica has missed. */
   readonly filled: (hostId: HostId) => void
 }
 
@@ -60,8 +65,9 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private readonly parts: CatchUpParts
   private readonly ending = new Stop()
   /**
-   * Members that were asked, and whether they have said that they have no hints. An event after which they may have some
-   * takes them out, so that an answer from before it does not count. Bounded by the members of the ring.
+   * The polled members, and whether each has confirmed that it has no hints. An event that may
+   * create hints removes the member, so that a response from before the event is ignored. Bounded
+   * by the ring's members.
    */
   private readonly done = new Map<HostId, boolean>()
   private generation = 0
@@ -70,9 +76,11 @@ export class CatchUp implements Pick<Service, 'answer'> {
   private asking = false
   private readonly time: WorkerClock
   private readonly began: Millis
-  /** Set where the rows here were found to be an older copy: up to then they have to be compared, in epoch milliseconds. */
+  /**
+   * Set if the disk was found to be stale: the time that repair must reach, in epoch milliseconds.
+   */
   private earlier: Millis | undefined
-  /** Whether the disk has lost rows that are not back yet. */
+  /** Whether the disk has lost rows that have not been restored yet. */
   hasLost = false
 
   constructor(parts: CatchUpParts) {
@@ -91,7 +99,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
         this.done.clear()
         break
       case 'health.changed': {
-        // While this node was in trouble others may have taken it for down, and written hints instead.
+        // While this node was unhealthy, other nodes may have considered it down and stored hints
+        // for it.
         const isWorse = event.score > this.health
         this.health = event.score
         if (!isWorse) return
@@ -113,7 +122,11 @@ export class CatchUp implements Pick<Service, 'answer'> {
     if (!this.asking && this.generation > 0) void this.askAll()
   }
 
-  /** Takes note that the rows here are an older copy. @returns `earlier` for later runs; undefined where that is known */
+  /**
+   * Records that the disk is stale.
+   * @returns the time that repair must reach, for the caller to persist; undefined if the disk was
+   *   already marked
+   */
   recalled(): Millis | undefined {
     if (this.earlier !== undefined) return undefined
     this.earlier = this.parts.sight.time(this.began) - PROOF_LAG
@@ -122,14 +135,14 @@ export class CatchUp implements Pick<Service, 'answer'> {
     return this.earlier
   }
 
-  /** Takes note that the disk has lost rows, or that they are back. */
+  /** Records that the disk has lost rows, or that they have been restored. */
   lacks(hasLost: boolean): void {
     this.hasLost = hasLost
     if (hasLost) this.tell(false)
     if (!this.asking && this.generation > 0) void this.askAll()
   }
 
-  /** Tells another node whether there are hints for it here. */
+  /** Responds with whether this node has hints for the requester. */
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method !== LEFT) throw unknownQuestion(method)
     const asker = readAsker(body)
@@ -137,7 +150,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
     return Uint8Array.of((await this.isLeft(asker)) ? 1 : 0)
   }
 
-  /** Begins to ask, where this node knows that it lacks rows. */
+  /** Starts polling if this node has hints for itself. */
   look(): void {
     if (!this.asking && this.generation > 0 && this.lacksOwn) void this.askAll()
   }
@@ -160,7 +173,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
     this.asking = true
     for (let open = this.open; !this.ending.isOver; open = this.open) {
       const { sight } = this.parts
-      // Without a majority this node does not know yet which members are up.
+      // Until it has reached a quorum, this node does not know which members are up.
       const isKnown = sight.record !== undefined && sight.trusted
       if (isKnown && open.length === 0 && !this.isOutdated) break
       const left: (boolean | undefined)[] = []
@@ -179,7 +192,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
     if (!this.ending.isOver) this.tell(true)
   }
 
-  /** Members that are up, keep rows, and have not said that they have no hints. */
+  /** Live members that store rows and have not confirmed that they have no hints for this node. */
   private get open(): readonly HostId[] {
     const { sight } = this.parts
     const others = (sight.record?.members ?? [])
@@ -189,21 +202,27 @@ export class CatchUp implements Pick<Service, 'answer'> {
     return this.lacksOwn ? [...others, sight.self] : others
   }
 
-  /** Whether a member says that this node has missed rows for which it has no hints. Only a question ends that. */
+  /**
+   * Whether a member's metadata reports writes that this node missed and for which there are no
+   * hints. Only polling that member clears the report.
+   */
   private isMissedBy(member: HostId): boolean {
     const { sight } = this.parts
     const { hints } = readRepairFact(sight.said(REPAIR_FACT).get(member) ?? new Uint8Array())
     return hints.some(({ hostId, more }) => hostId === sight.self && more > 0)
   }
 
-  /** Whether this node has coordinated writes that its own disk refused, as a full one does. */
+  /**
+   * Whether this node coordinated writes that its own disk rejected, for example because it was
+   * full.
+   */
   private get lacksOwn(): boolean {
     const { hints, sight } = this.parts
     const { count, more } = hints.of(sight.self)
     return count > 0 || more > 0
   }
 
-  /** Whether a member has hints for this node; undefined where it does not answer. */
+  /** Returns whether a member has hints for this node, or undefined if it does not respond. */
   private async ask(hostId: HostId): Promise<boolean | undefined> {
     const { rpc, sight } = this.parts
     if (hostId === sight.self) return this.isLeft({ hostId, provedTo: this.provedTo })
@@ -213,23 +232,24 @@ export class CatchUp implements Pick<Service, 'answer'> {
     const asker = { hostId: sight.self, provedTo: this.provedTo }
     return rpc.ask(address, LEFT, encoded(Asker, asker, 32), ASKED).then(
       ([left]) => left !== 0,
-      // Released builds have no hints.
+      // Agents without the hints service have no hints.
       (error: unknown) =>
         error instanceof RpcError && error.code === UNKNOWN_SERVICE ? false : undefined,
     )
   }
 
-  /** Whether the rows are an older copy, or lack some, and were not compared as a whole yet. */
+  /** Whether the disk is stale or has lost rows, and has not been fully repaired yet. */
   private get isOutdated(): boolean {
     return this.hasLost || (this.earlier !== undefined && this.provedTo < this.earlier)
   }
 
-  /** All rows that were written before this time are here. */
+  /** This node has all rows written before this time. */
   get provedTo(): Millis {
     const { proving, sight, time } = this.parts
     const { proofs } = proving
     if (proofs.length > 0) return Math.min(...proofs.map(({ upTo }) => upTo ?? 0))
-    // A node that keeps no range, and is about to get none, lacks nothing, and no round would ever say so.
+    // A node that owns no range, and is not about to get one, lacks nothing. No repair round would
+    // ever confirm that.
     const { record, self } = sight
     const isBare = record?.moves.length === 0 && piecesOf(record, self, 1).length === 0
     return isBare ? Math.floor(sight.time(time.now())) : 0
@@ -243,10 +263,10 @@ export class CatchUp implements Pick<Service, 'answer'> {
   }
 }
 
-/** The node that asks for its hints, and up to which time its copies are proved. */
+/** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
 const Asker = struct({ hostId: hostIdOf, provedTo: varint })
 
-/** @returns undefined for junk */
+/** Returns undefined if the request is malformed. */
 export function readAsker(body: Uint8Array): Infer<typeof Asker> | undefined {
   return beginning(Asker, body)
 }

@@ -1,8 +1,8 @@
 /**
- * The gossip fact by which a member says that it holds no rows of ranges that it no longer owns: it
- * names the epoch under which the member has handed over and deleted the last of them. Until all
- * members have published the fact no floor rises. A row left on a former owner may be the only copy
- * of a write, and below a floor it would count as deleted.
+ * The metadata entry in which a member publishes the last epoch for which it has handed over and
+ * deleted all rows that it no longer owns. No purge watermark advances until all members have
+ * published the current epoch. A row left on a former owner may be the only copy of a write, and
+ * below the watermark it would count as deleted.
  */
 import { beginning, encoded, varint } from '../../base/codec.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -10,15 +10,14 @@ import type { RingRecord } from '../../cluster/record/record.js'
 
 export const CLEANED_FACT = 'cleaned'
 
-/** A fact that is a number. */
 export function factBytes(number: number): Uint8Array {
   return encoded(varint, number, 8)
 }
 
 /**
- * The members that may still hold such rows under this record.
+ * Returns the members that may still hold rows that they do not own in this ring record.
  *
- * @param said the fact of each member that is up and publishes it
+ * @param said the encoded epoch of each live member that publishes one
  */
 export function uncleaned(
   record: RingRecord,
@@ -29,7 +28,7 @@ export function uncleaned(
     .filter((hostId) => readFact(said.get(hostId)) < record.epoch)
 }
 
-/** The number in a fact; 0 without a readable one. */
+/** Returns 0 if the entry is absent or malformed. */
 export function readFact(bytes: Uint8Array | undefined): number {
   return (bytes && beginning(varint, bytes)) ?? 0
 }

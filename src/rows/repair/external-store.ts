@@ -1,8 +1,7 @@
 /**
- * The gossip facts about stores that run as a process of their own beside their node. For the store
- * of this node they are published here: whether it is connected, whether its copies are up to date,
- * and under which epoch it has handed over the rows that others own now. The facts of other nodes
- * about their stores are read here.
+ * Node metadata about external stores, which run as a separate process next to their agent.
+ * Publishes whether the local store is connected, whether it is up to date, and for which epoch it
+ * has handed over the rows that it no longer owns. Also reads the entries of other nodes.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { CURRENT_FACT, currentFactBytes } from '../../cluster/reports/current-fact.js'
@@ -12,12 +11,9 @@ import { CLEANED_FACT, factBytes, readFact } from './cleaned-fact.js'
 import type { RepairPiece } from './piece.js'
 import { StoreReplica, type StoreReplicaParts } from './store-replica.js'
 
-/** The cluster as such stores see it: a node whose store is not connected counts as down. */
+/** A cluster view in which a node counts as down while its external store is not connected. */
 export class StoreSight extends NodeSight {
-  /**
-   * The nodes whose store is connected, with the life of each, see STORE_FACT; bounded by the
-   * members.
-   */
+  /** The session ID of each connected store, by node (see `STORE_FACT`); bounded by the members. */
   lives: ReadonlyMap<HostId, number> = new Map<HostId, number>()
 
   override get trusted(): boolean {
@@ -32,9 +28,9 @@ export class StoreSight extends NodeSight {
 interface ExternalStoreParts extends Pick<StoreReplicaParts, 'wall' | 'after'> {
   readonly sight: StoreSight
   readonly command: (command: NodeCommand) => void
-  /** All ranges that this node keeps, in the pieces that repair compares. */
+  /** Returns all ranges that this node owns, divided into repair segments. */
   readonly pieces: () => readonly RepairPiece[]
-  /** The store of a node has connected anew, and may lack writes. */
+  /** Called when a node's store has reconnected and may be missing writes. */
   readonly returned: (hostId: HostId) => void
 }
 
@@ -72,7 +68,9 @@ export class ExternalStore {
     }
   }
 
-  /** The store has connected anew, or is gone: the facts of its former life are withdrawn. */
+  /**
+   * The store has reconnected or disconnected, so withdraw the metadata of its previous session.
+   */
   private begin(life: number): void {
     this.isCurrent = false
     for (const key of [CLEANED_FACT, CURRENT_FACT]) this.publish(key, null)
@@ -102,8 +100,8 @@ export class ExternalStore {
 }
 
 /**
- * The fact that the store beside a node is connected and takes part in rounds of repair. Its value
- * is the life of the store: a number that is new after each break, for the store may have missed
- * writes then.
+ * Published while a node's external store is connected and takes part in repair. The value is the
+ * store's session ID, which changes with every reconnection, because the store may have missed
+ * writes in between.
  */
 export const STORE_FACT = 'ownStore'

@@ -1,37 +1,37 @@
 /**
  * An invertible Bloom filter (Eppstein, Goodrich, Uyeda and Varghese, "What's the Difference?",
- * SIGCOMM 2011). It finds the rows that differ between two replicas, and its size depends on the
- * number of these, not on the number of rows held.
+ * SIGCOMM 2011). It finds the rows that differ between two replicas, in space proportional to the
+ * difference rather than to the number of rows.
  *
- * Each row is added to PLACES cells by exclusive or. The exclusive or of the filters of two
- * replicas thus has only those rows left that one replica has and the other lacks. A cell with a
- * single such row names it; once that row is taken out of its other cells, further cells are left
- * with a single one.
+ * Each row is XORed into `PLACES` cells. The XOR of two replicas' filters therefore contains only
+ * the rows that one has and the other lacks. A cell with a single row identifies that row; removing
+ * the row from its other cells leaves more cells with a single row, and so on.
  */
 import { ln } from '../../base/math.js'
 import { scramble } from '../../base/random.js'
 import type { Token } from '../../ring/token.js'
 
 /**
- * Words of 32 bits in a cell: the token and the hash of a version, two words each, and a checksum,
- * which fits only where the cell holds a single version.
+ * A cell has five 32-bit words: two for the token, two for the version's hash, and a checksum that
+ * matches only if the cell holds a single version.
  */
 const WORDS = 5
 /**
- * Cells for each version, each in its own part of the filter; with fewer, small differences fail.
+ * Each version goes into one cell in each of this many partitions. With fewer, small differences
+ * fail to decode.
  */
 const PLACES = 4
 /**
- * Cells for each row that differs, which adds its old and its new version. With very many rows 2.6
- * cells are the least that can be decoded; the rest is a margin for chance.
+ * A differing row contributes both its old and its new version. For very many rows, decoding needs
+ * at least 2.6 cells per row; the rest is a safety margin.
  */
 const CELLS_A_ROW = 3.2
-/** Cells added to any filter, for chance weighs most where few rows differ. */
+/** Added to every filter, because random variation matters most when few rows differ. */
 const FEWEST_CELLS = 32
 
 /**
- * How many cells a comparison takes. The number of rows that differ is estimated from the number of
- * parts that do, as rows fall into parts of equal width at random.
+ * Returns the filter size for a comparison. The number of differing rows is estimated from the
+ * number of differing buckets, since rows fall into equal-width buckets at random.
  */
 export function cellsFor(different: number, parts: number): number {
   const rows = parts * ln(parts / (parts - different + 0.5))
@@ -62,14 +62,14 @@ export class Filter {
     return bytes
   }
 
-  /** Adds a version of a row, or takes it out if it is in. */
+  /** Adds a row version, or removes it if it is present. */
   toggle(token: Token, hash: Token): void {
     this.toggleRow(Int32Array.of(token.hi, token.lo, hash.hi, hash.lo))
   }
 
   /**
-   * The tokens of the rows that only one of two filters has; undefined: there are too many for
-   * filters of this size, or the sizes differ.
+   * Returns the tokens of the rows that are in only one of the two filters. Returns undefined if
+   * there are too many to decode, or if the filters' sizes differ.
    */
   tokensUnlike(other: Filter): readonly Token[] | undefined {
     if (this.width === 0 || this.width !== other.width) return undefined
@@ -78,7 +78,10 @@ export class Filter {
     return left.emptied()
   }
 
-  /** Takes out one row after the other; undefined if some cannot be told apart. */
+  /**
+   * Decodes the filter by removing rows one at a time. Returns undefined if some cannot be
+   * isolated.
+   */
   private emptied(): readonly Token[] | undefined {
     const cells = this.width * PLACES
     const found: Token[] = []
@@ -87,7 +90,7 @@ export class Filter {
       const row = this.words.slice(cell * WORDS, (cell + 1) * WORDS)
       const check = checkOf(row)
       if (check !== row[WORDS - 1] || row.every((word) => word === 0)) continue
-      // Bytes that are no filter might uncover rows for ever.
+      // A malformed filter could otherwise yield rows forever.
       if (found.length === cells) return undefined
       found.push({ hi: row[0] ?? 0, lo: (row[1] ?? 0) >>> 0 })
       this.toggleRow(row)

@@ -1,10 +1,9 @@
 /**
- * Hints as entries of the store, below all keys of rows: for each replica the keys of the rows that
- * it missed, and beside them their number and size, so that a node need not count them when it
- * starts.
+ * The storage format of hints, whose keys sort before all rows. For each replica there is one entry
+ * per missed row, and one with the totals, so that a node need not count its hints at startup.
  *
- * An engine may take only keys that are as long as those of its rows. There a hint for a long key has
- * the digest of that key for its own, and the key itself as its value.
+ * An engine may accept only keys as long as those of its rows. On such an engine, the hint for a
+ * long key is stored under the key's hash, with the key itself as the value.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { Writer } from '../../base/bytes.js'
@@ -13,18 +12,23 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Entry, Span } from '../storage.js'
 import { hostId as hostIdOf } from '../../cluster/record/fields.js'
 
-/** `!h`, the host id of the replica, the storage key of the row or DIGESTED and its digest: one hint. */
+/**
+ * A hint's key is `!h`, the replica's host ID, and then either the row's storage key or `DIGESTED`
+ * and its hash.
+ */
 const HINT = Uint8Array.of(0x21, 0x68)
-/** `!i`, the host id of the replica: the totals of its hints. */
+/** The key of a replica's hint totals is `!i` and its host ID. */
 const HEAP = Uint8Array.of(0x21, 0x69)
 const ID_BYTES = 16
-/** What stands before the storage key of the row. */
 const HEAD_BYTES = HINT.length + ID_BYTES
-/** Every engine takes keys of so many bytes: the longest that an agent adds to a client's key, and one byte of that. */
+/**
+ * Every engine accepts keys of this length: the longest prefix that an agent adds to a client's
+ * key, plus one byte.
+ */
 const SURE_BYTES = 75
-/** Before a digest: no key of a row begins with it. */
+/** Precedes a hashed key. No row key starts with this byte. */
 const DIGESTED = Uint8Array.of(0xfe)
-/** Three numbers of 53 bits at most, 8 bytes each. */
+/** Three numbers of at most 53 bits, up to 8 bytes each. */
 const HEAP_BYTES = 24
 
 const Heap = struct({
@@ -32,8 +36,8 @@ const Heap = struct({
   /** The total length of the storage keys. */
   bytes: varint,
   /**
-   * When the replica last missed a row for which there was no room for a hint: epoch milliseconds;
-   * 0: never.
+   * When the replica last missed a write for which no hint could be stored, in epoch milliseconds;
+   * 0 if never.
    */
   more: varint,
 })
@@ -44,10 +48,10 @@ export interface HintHeap extends Infer<typeof Heap> {
 }
 
 /**
- * A hint as it is stored.
+ * Returns the storage entry for a hint.
  *
  * @param key the storage key of the row
- * @param takesAny whether the store takes a key of any length
+ * @param takesAny whether the store accepts keys of any length
  */
 export function hintEntry(hostId: HostId, key: Uint8Array, takesAny: boolean): Entry {
   if (takesAny || HEAD_BYTES + key.length <= SURE_BYTES)
@@ -55,7 +59,10 @@ export function hintEntry(hostId: HostId, key: Uint8Array, takesAny: boolean): E
   return { key: under(HINT, hostId, DIGESTED, sha256(key)), value: key }
 }
 
-/** The storage key of the row that a hint names; undefined where only its damaged value names it. */
+/**
+ * Returns the storage key of a hint's row. Returns undefined if the key was hashed and the value is
+ * missing because it is corrupt.
+ */
 export function rowOfHint({
   key,
   value,
@@ -63,7 +70,10 @@ export function rowOfHint({
   return key[HEAD_BYTES] === DIGESTED[0] ? value : key.subarray(HEAD_BYTES)
 }
 
-/** All hints for one replica: the keys of rows begin with a name, which never has a byte 0xff. */
+/**
+ * Returns the span of all hints for one replica. Row keys start with a keyspace name, which never
+ * contains the byte 0xff.
+ */
 export function hintsOf(hostId: HostId): Span {
   return { from: under(HINT, hostId), to: under(HINT, hostId, Uint8Array.of(0xff)) }
 }
@@ -74,12 +84,12 @@ export function heapEntry({ hostId, count, bytes, more }: HintHeap): Entry {
   return { key: under(HEAP, hostId), value: encoded(Heap, { count, bytes, more }, HEAP_BYTES) }
 }
 
-/** The replica whose totals have a key; undefined where it names none. */
+/** Returns the host ID in the key of a totals entry, or undefined if it is malformed. */
 export function hostOfHeap(key: Uint8Array): HostId | undefined {
   return beginning(hostIdOf, key.subarray(HEAP.length))
 }
 
-/** The totals in a stored entry; undefined where that holds none. */
+/** Returns undefined if the entry is malformed. */
 export function readHeap({ key, value }: Entry): HintHeap | undefined {
   const of = hostOfHeap(key)
   const heap = beginning(Heap, value)

@@ -1,7 +1,7 @@
 /**
- * Hinted handoff: gives a replica that is up again the rows that it has missed, a few at a time, and at a
- * pace that leaves room for clients. A row that cannot be given, for another replica of its range is still
- * down, holds up none behind it, and is tried again later.
+ * Hinted handoff: delivers missed rows to a replica that is up again, a few at a time and
+ * rate-limited to leave capacity for clients. A row that cannot be delivered, because another
+ * replica of its range is still down, is retried later and does not block the rows after it.
  */
 import type { NodeSight } from '../node-sight.js'
 import { memberOf } from '../../cluster/record/record.js'
@@ -15,36 +15,45 @@ export interface HintPlayerParts {
   readonly sight: Pick<NodeSight, 'isPresent' | 'record'>
   readonly pace: Pick<Pace, 'take'>
   readonly time: WorkerClock
-  /** Gives a replica a row. @returns whether the replica has it now */
+  /**
+   * Delivers a row to a replica.
+   * @returns whether the replica now has it
+   */
   readonly fill: (hostId: HostId, key: Uint8Array) => Promise<boolean>
-  /** Told when a replica has all rows that it missed. */
+  /** Called when a replica has received all rows that it missed. */
   readonly filled: (hostId: HostId) => void
-  /** Told that there may be new hints, also for this node. */
+  /** Called when there may be new hints, including hints for this node. */
   readonly looked?: () => void
 }
 
-/** Rows that are given at a time, so that one slow replica does not hold up clients. */
+/** Kept low so that a slow replica does not delay clients. */
 const AT_ONCE = 8
-/** What the pace counts for a row besides its key: a guess, because the value is not known here. */
+/**
+ * Charged to the rate limiter for each row in addition to its key, because the value's size is not
+ * known here.
+ */
 const ROW_BYTES = 1024
-/** Milliseconds before each pass. After one that gave nothing the pause doubles up to the second one. */
+/**
+ * The pause before each pass. It doubles, up to `PAUSE_MAX`, after a pass that delivered nothing.
+ */
 const PAUSE = 200
 const PAUSE_MAX = 2000
 /**
- * A rest of so many times its length follows a pass that gave nothing, up to REST_MAX: there may be a million hints, and
- * the replica that they wait for may be away for days. Its return ends the rest.
+ * A pass that delivered nothing is followed by a pause this many times its duration, up to
+ * `REST_MAX`. There may be a million hints waiting for a replica that is down for days. The pause
+ * ends when that replica returns.
  */
 const REST = 9
 const REST_MAX = 600_000
 
 export class HintPlayer {
-  /** Rows given to replicas since the start. */
+  /** The number of rows delivered since the start. */
   given = 0
   private readonly parts: HintPlayerParts
   private readonly ending = new Stop()
-  /** The replicas that are being given rows; bounded by the members of the ring. */
+  /** The replicas with a replay in progress; bounded by the ring's members. */
   private readonly running = new Set<HostId>()
-  /** Ends the present rests. */
+  /** Interrupts the current pauses. */
   private resting = new Stop()
 
   constructor(parts: HintPlayerParts) {
@@ -52,7 +61,10 @@ export class HintPlayer {
     parts.hints.written = () => this.look()
   }
 
-  /** Looks for replicas that are up and have hints. Called after events of the node, and for new hints. */
+  /**
+   * Starts a replay for each live replica that has hints. Called after node events and when new
+   * hints are stored.
+   */
   look(): void {
     const { hints, sight } = this.parts
     const { record } = sight
@@ -66,7 +78,7 @@ export class HintPlayer {
       }
   }
 
-  /** Tries at once what could not be given: a member is up again, or the ring has changed. */
+  /** Retries undelivered hints immediately, because a member came up or the ring changed. */
   again(): void {
     this.resting.end()
     if (!this.ending.isOver) this.resting = new Stop()
@@ -85,7 +97,7 @@ export class HintPlayer {
     while (hints.of(hostId).count > 0 && sight.isPresent(hostId)) {
       await time.sleep(pause, resting)
       if (this.ending.isOver) return
-      // An event during the pass ends the rest after it.
+      // Captured before the pass, so that an event during the pass cancels the following pause.
       resting = this.resting
       const began = time.now()
       const given = await this.pass(hostId).catch(() => 0)
@@ -96,7 +108,10 @@ export class HintPlayer {
     if (count === 0 && more === 0 && !this.ending.isOver) filled(hostId)
   }
 
-  /** Goes over all hints of a replica once. @returns how many rows it has taken */
+  /**
+   * Tries each hint of a replica once.
+   * @returns the number of rows delivered
+   */
   private async pass(hostId: HostId): Promise<number> {
     const { hints, sight } = this.parts
     let count = 0
@@ -110,7 +125,10 @@ export class HintPlayer {
     return count
   }
 
-  /** Gives a replica some rows. @returns the keys of those that it has now */
+  /**
+   * Delivers rows to a replica.
+   * @returns the keys of the rows that it now has
+   */
   private async give(hostId: HostId, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {
     const { pace, fill, sight } = this.parts
     const given: Uint8Array[] = []

@@ -1,10 +1,11 @@
 /**
- * Hinted handoff: the coordinator of a write notes in its own store which replicas missed it.
+ * Hinted handoff: the coordinator of a write records in its own store which replicas missed it.
  *
- * Unlike in Cassandra a hint is only the key of the row. To play it back the row is read anew, so
- * an old hint cannot bring back a deleted row. HINT_BYTES are kept for each replica; beyond that
- * only the time of the last miss is, and repair does the rest. Hints never make a write fail, and a
- * crash loses those that were still on their way to the disk.
+ * Unlike in Cassandra, a hint holds only the row's key, and replay reads the row again. For
+ * example, if a replica misses a write of k and k is later deleted, the hint delivers the deletion
+ * instead of resurrecting the value. Up to `HINT_BYTES` are kept per replica; beyond that, only the
+ * time of the last miss is recorded, and repair does the rest. Hints never make a write fail, and a
+ * crash loses those not yet flushed.
  */
 import { at } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
@@ -30,13 +31,11 @@ import {
 } from './hint-bytes.js'
 import type { HintHeap } from './hint-bytes.js'
 
-/** Bytes of keys that are kept for one replica at most. */
+/** Counts the bytes of the row keys. */
 export const HINT_BYTES = 64 * 1024 * 1024
-/** Bytes of keys that wait in memory for the disk at most, for all replicas together. */
+/** Limits the bytes of row keys waiting to be flushed, across all replicas. */
 const WAITING_BYTES = 4 * 1024 * 1024
-/** Hints looked up in the store at the same time. */
 const LOOK_UPS = 16
-/** Hints that `next` returns at most. */
 const BATCH = 256
 
 /** A replica, and the storage key of a row that it missed. */
@@ -46,39 +45,42 @@ interface Hint {
 }
 
 export interface HintOptions {
-  /** Waits while hints gather that go to the disk together. */
+  /** Delays a flush, so that more hints accumulate for the same batch. */
   readonly pause: () => Promise<unknown>
-  /** The present time in epoch milliseconds. */
+  /** Returns the current time in epoch milliseconds. */
   readonly time: () => Millis
-  /** Replaces HINT_BYTES. */
+  /** The limit per replica. Defaults to `HINT_BYTES`. */
   readonly most?: number
 }
 
 export class Hints {
-  /** Called after hints have gone to the disk. */
+  /** Called after hints have been flushed to disk. */
   written: () => void = () => undefined
   private readonly storage: Storage
   private readonly options: HintOptions
-  /** The totals by replica; bounded by the members of the ring, for `forget` drops all others. */
+  /** By replica; bounded by the ring's members, because `forget` drops former members. */
   private readonly heaps = new Map<HostId, HintHeap>()
-  /** Hints on their way to the disk, by `nameOf`; bounded: WAITING_BYTES. */
+  /** Hints not yet flushed, by hint ID; bounded by `WAITING_BYTES`. */
   private readonly waiting = new Map<string, Hint>()
   private waitingBytes = 0
-  /** Replicas with a hint that found no room or failed to be written; bounded by the members. */
+  /**
+   * Replicas for which a hint was dropped, for lack of space or by a failed write; bounded by the
+   * members.
+   */
   private readonly overflows = new Set<HostId>()
   /**
-   * Replicas whose totals may differ from their hints on the disk, which may have made a change that
-   * it refused; bounded by the members.
+   * Replicas whose totals may not match the disk, because a failed write may still have been
+   * applied; bounded by the members.
    */
   private readonly unsure = new Set<HostId>()
-  /** Whether a write of the waiting hints is already planned. */
   private pausing = false
   /**
-   * The keys in the store of the hints that are being played back, by replica and `nameOf`; bounded by
-   * BATCH for each replica. One that is missed again meanwhile is taken out, so that it stays in the store.
+   * The storage keys of the hints being replayed, by replica and hint ID; bounded by `BATCH` per
+   * replica. If a row is missed again during replay, it is removed from here so that its hint is
+   * not deleted.
    */
   private readonly playing = new Map<HostId, Map<string, Uint8Array>>()
-  /** The end of the queue of changes to the store, which are made one after the other. */
+  /** Tail of the queue of store mutations, which run one at a time. */
   private work: Promise<void> = Promise.resolve()
 
   private constructor(storage: Storage, options: HintOptions) {
@@ -92,7 +94,10 @@ export class Hints {
     return hints
   }
 
-  /** Reads the totals in a span. @returns what is left of the span after totals that were damaged */
+  /**
+   * Loads the totals in a span.
+   * @returns the rest of the span, if a corrupt entry interrupted the scan
+   */
   private async load(span: Span): Promise<Span | undefined> {
     try {
       for await (const batch of this.storage.scan(span))
@@ -109,7 +114,10 @@ export class Hints {
     }
   }
 
-  /** Counts the hints for a replica anew. The lost totals may have said that it missed more than these. */
+  /**
+   * Recomputes a replica's totals from its hints. Assumes that it also has unhinted misses, since
+   * the lost totals may have recorded some.
+   */
   private async counted(hostId: HostId): Promise<HintHeap> {
     let [count, bytes] = [0, 0]
     let rest = hintsOf(hostId)
@@ -121,12 +129,12 @@ export class Hints {
     return { hostId, count, bytes, more: this.options.time() }
   }
 
-  /** The totals of the hints on the disk, in order of host id. */
+  /** The totals of the flushed hints, sorted by host ID. */
   get all(): readonly HintHeap[] {
     return [...this.heaps.values()].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   }
 
-  /** The totals for a replica, including hints on their way to the disk. */
+  /** Returns a replica's totals, including hints not yet flushed. */
   of(hostId: HostId): Pick<HintHeap, 'count' | 'more'> {
     const { count, more } = this.heapOf(hostId)
     const fresh = [...this.waiting.values()].filter((hint) => hint.hostId === hostId)
@@ -138,13 +146,16 @@ export class Hints {
     return this.waiting.size === 0 && this.overflows.size === 0
   }
 
-  /** Hints for these replicas may be lost. Only repair can tell that such a replica has everything. */
+  /**
+   * Records that hints for these replicas may have been lost, so only repair can confirm that they
+   * are up to date.
+   */
   doubt(hostIds: readonly HostId[]): void {
     for (const hostId of hostIds) this.overflows.add(hostId)
     if (hostIds.length > 0 && !this.pausing) void this.writeSoon()
   }
 
-  /** The replica did not take a write of this row. */
+  /** Records that a replica missed a write of this row. */
   add(hostId: HostId, key: Uint8Array): void {
     const name = nameOf({ hostId, key })
     this.playing.get(hostId)?.delete(name)
@@ -158,10 +169,10 @@ export class Hints {
   }
 
   /**
-   * The storage keys of the next rows that a replica missed; none: all hints have been returned.
-   * The caller gives the rows to the replica, and then calls `played`.
+   * Returns the storage keys of the next rows that a replica missed, or none if all have been
+   * returned. The caller delivers the rows and then calls `played`.
    *
-   * @param after the last key of the call before
+   * @param after the last key returned by the previous call
    */
   async next(hostId: HostId, after?: Uint8Array): Promise<readonly Uint8Array[]> {
     if (this.unsure.has(hostId)) await this.inTurn(() => Promise.resolve())
@@ -186,14 +197,17 @@ export class Hints {
     }
   }
 
-  /** Counts the hints, and replaces totals that differ: the disk has lost a write of hints, and kept later totals. */
+  /**
+   * Recounts the hints and replaces totals that differ, as they do if the disk lost a write of
+   * hints but kept later totals.
+   */
   private async correct(hostId: HostId): Promise<void> {
     const found = await this.counted(hostId)
     const { count, bytes } = this.heapOf(hostId)
     if (found.count !== count || found.bytes > bytes) await this.store([found], [])
   }
 
-  /** The disk has damaged the only word of which row this was. */
+  /** Deletes a hint whose row key is unreadable, and records an unhinted miss instead. */
   private lose(hostId: HostId, key: Uint8Array): Promise<void> {
     return this.inTurn(() => {
       const heap = this.heapOf(hostId)
@@ -202,9 +216,7 @@ export class Hints {
     })
   }
 
-  /**
-   * The replica has these rows now. Their hints are deleted, except for rows that it missed again.
-   */
+  /** Deletes the hints of delivered rows, except for rows that the replica has missed again. */
   played(hostId: HostId, keys: readonly Uint8Array[]): Promise<void> {
     return this.inTurn(async () => {
       const playing = this.playing.get(hostId)
@@ -226,15 +238,20 @@ export class Hints {
     })
   }
 
-  /** Repair has proved that the replica has all writes up to a time, also those without a hint. */
+  /**
+   * Records that repair has given the replica all writes up to a time, including those without
+   * hints.
+   */
   proved(hostId: HostId, upTo: Millis): Promise<void> {
     return this.inTurn(async () => {
-      // What the disk has refused would else be noted with the next miss, and until then never end.
+      // Retry a failed flush now. Otherwise it would wait for the next miss, and the replica would
+      // stay behind until then.
       if (!this.isStored) await this.write()
-      // Read only now, for a change before this one may have noted a later miss.
+      // Read inside the queue, because a preceding mutation may have recorded a later miss.
       const heap = this.heapOf(hostId)
       const now = this.options.time()
-      // A clock that was far ahead has noted a time that no round reaches. The miss was before now.
+      // A clock far in the future may have recorded a time that no repair round reaches. The miss
+      // really happened before now.
       const isWrong = isTooFarAhead({ millis: heap.more, counter: 0 }, now)
       const more = isWrong ? now : heap.more
       const left = more <= upTo ? 0 : more
@@ -242,7 +259,7 @@ export class Hints {
     })
   }
 
-  /** The replica has left the ring. */
+  /** Deletes all hints for a replica that has left the ring. */
   forget(hostId: HostId): Promise<void> {
     return this.inTurn(async () => {
       for (const [name, hint] of this.waiting) if (hint.hostId === hostId) this.waiting.delete(name)
@@ -263,7 +280,8 @@ export class Hints {
   }
 
   /**
-   * Makes a change after all earlier ones. Errors are dropped: hints must never make a write fail.
+   * Runs a mutation after all earlier ones. Errors are swallowed, because hints must never make a
+   * write fail.
    */
   private inTurn(step: () => Promise<void>): Promise<void> {
     this.work = this.work
@@ -273,7 +291,8 @@ export class Hints {
   }
 
   private async countAnew(): Promise<void> {
-    // What was refused may still appear: only then can it be counted.
+    // A failed write may still become visible. A successful no-op write settles that before the
+    // recount.
     await this.storage.write([NO_CHANGE])
     for (const hostId of this.unsure) {
       const found = await this.counted(hostId).catch(() => undefined)
@@ -283,7 +302,7 @@ export class Hints {
     }
   }
 
-  /** The first hints in a span. One that is damaged comes alone, and without its value. */
+  /** Reads the first hints in a span. A corrupt hint is returned alone, without its value. */
   private async first(span: Span): Promise<readonly (Pick<Entry, 'key'> & Partial<Entry>)[]> {
     try {
       for await (const batch of this.storage.scan(span)) return batch.slice(0, BATCH)
@@ -324,7 +343,7 @@ export class Hints {
     this.written()
   }
 
-  /** Those of the waiting hints that the store does not have yet. */
+  /** Returns the hints that are not in the store yet. */
   private async notHeld(hints: readonly Hint[]): Promise<Hint[]> {
     const fresh: Hint[] = []
     for (let from = 0; from < hints.length; from += LOOK_UPS) {
@@ -335,7 +354,10 @@ export class Hints {
     return fresh
   }
 
-  /** Whether the store lacks a hint. It has one that is damaged; after other errors nobody knows. */
+  /**
+   * Whether the store lacks a hint. A corrupt hint counts as present; any other read error is
+   * recorded as an unhinted miss.
+   */
   private isNew(hint: Hint): Promise<boolean> {
     return this.storage.get(this.stored(hint).key).then(
       (held) => held === undefined,

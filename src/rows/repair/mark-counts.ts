@@ -1,6 +1,6 @@
 /**
- * How many tombstones a replica keeps, for its operator to see. They are counted whenever a piece
- * is compared, so the total is as old as the last round of each piece.
+ * Counts a replica's tombstones, for operators. Each segment is counted when it is repaired, so the
+ * total is only as recent as each segment's last round.
  */
 import { meet, type Range } from '../../ring/range.js'
 import { keeps, placesOf } from '../../cluster/plan/places.js'
@@ -13,12 +13,12 @@ export interface MarkCount {
 }
 
 export class MarkCounts {
-  /** Bounded by the pieces that the node keeps. */
+  /** Bounded by the node's repair segments. */
   private counts: readonly MarkCount[] = []
 
   /**
-   * Replaces the counts of ranges that this one overlaps, for another leader cuts pieces elsewhere, and drops those of
-   * ranges that the node no longer keeps.
+   * Adds a count. It replaces those of overlapping ranges, since other leaders may split segments
+   * differently. Counts of ranges that the node no longer owns are dropped.
    */
   add(count: MarkCount, { record, self }: RoundSight): void {
     const { keyspace, range } = count
@@ -31,7 +31,10 @@ export class MarkCounts {
     this.counts = [...others, count]
   }
 
-  /** The tombstones of a keyspace. @param keyspace its label */
+  /**
+   * Returns the number of tombstones in a keyspace.
+   * @param keyspace the keyspace's label
+   */
   of(keyspace: string): number {
     const own = this.counts.filter((count) => count.keyspace === keyspace)
     return own.reduce((sum, { marks }) => sum + marks, 0)

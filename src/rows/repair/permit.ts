@@ -1,7 +1,7 @@
 /**
- * Whether a replica takes part in a round of repair. It must act on the same record as the leader,
- * and the range must not be moving. Once the replica has answered, it must not have been restarted
- * since: its disk may be an older copy then, which has forgotten the promise.
+ * Decides whether a replica takes part in a repair round. It must have the same ring record as the
+ * leader, and the range must not be moving. It must also not have restarted since its first
+ * response, because its disk might then be stale and have lost the write barrier.
  */
 import { keeps, placesOf } from '../../cluster/plan/places.js'
 import { DISTRUSTED, type NodeSight } from '../node-sight.js'
@@ -12,8 +12,9 @@ import { hasFeature } from '../../cluster/record/features.js'
 export type RoundSight = Pick<NodeSight, 'self' | 'record' | 'trusted'>
 
 /**
- * @param ownLife of the replica: above 0, and another after each start
- * @returns why the replica takes no part in this round; undefined: it does
+ * Checks whether this replica may serve a repair request.
+ * @param ownLife the replica's session ID: positive, and different after each start
+ * @returns the reason for rejecting the request, or undefined if the replica takes part
  */
 export function objectionToRound(
   { epoch, by, to, keyspace, range, life }: Question,

@@ -1,7 +1,7 @@
 /**
- * The pieces in which ranges are compared: one round of repair takes one piece. The node that leads
- * a round chooses the borders, and tells them to the other replicas. These need no pieces of their
- * own, for they keep promises and floors by the keys of rows.
+ * Divides ranges into repair segments. Each repair round covers one segment. The round's leader
+ * chooses the boundaries and sends them to the other replicas, which need no matching segments
+ * because they store their watermarks by row key.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { placed } from '../../ring/placement.js'
@@ -12,39 +12,40 @@ import { placementsOf, isRecounted } from '../../cluster/plan/footprint.js'
 import { ringOf } from '../../cluster/plan/layout.js'
 import { keyspaceLabelled, labelOf, type RingRecord } from '../../cluster/record/record.js'
 
-/**
- * The greatest token. Ranges are cut there, so that the rows of a piece are one span of the store.
- */
+/** Ranges are split at this token, so that each segment is one contiguous span of the store. */
 const LAST: Token = { hi: 0x7fffffff, lo: 0xffffffff }
 
 export interface RepairPiece {
   /** The label of the keyspace in the record. */
   readonly keyspace: string
-  /** Does not wrap around the greatest token, except that it may begin there. */
+  /** Never wraps around the greatest token, but may start at it. */
   readonly range: Range
   /** In ring order, the primary first. */
   readonly replicas: readonly HostId[]
 }
 
-/** The last token of a part, if a range is cut into so many `parts` of equal width. */
+/** Returns the last token of one of `parts` equal-width subranges. */
 export function borderOf(range: Range, parts: number, part: number): Token {
   const width = shareOf(range) / parts
   return part === parts - 1 ? range.right : stepFrom(range.left, width * (part + 1))
 }
 
-/** One part of a range that is cut into so many `parts` of equal width. */
+/** Returns one of `parts` equal-width subranges. */
 export function partOf(range: Range, parts: number, part: number): Range {
   const left = part === 0 ? range.left : borderOf(range, parts, part - 1)
   return { left, right: borderOf(range, parts, part) }
 }
 
-/** Fewer parts where the range has fewer tokens: a part without any would stand for the whole ring. */
+/**
+ * Splits a range into equal-width subranges. Empty subranges are omitted, because they would denote
+ * the whole ring.
+ */
 export function partsOf(range: Range, parts: number): readonly Range[] {
   const all = Array.from({ length: parts }, (_, part) => partOf(range, parts, part))
   return parts === 1 ? all : all.filter(({ left, right }) => !sameToken(left, right))
 }
 
-/** Joins ranges that touch; they are given in ring order. */
+/** The ranges must be in ring order. */
 export function joined(ranges: readonly Range[]): readonly Range[] {
   const all: Range[] = []
   for (const range of ranges) {
@@ -57,10 +58,10 @@ export function joined(ranges: readonly Range[]): readonly Range[] {
 }
 
 /**
- * All ranges that a node keeps, cut into pieces.
+ * Divides all ranges that a node owns into segments.
  *
- * @param size about how many pieces to make. Each range gets as many as its share of the tokens,
- *   for keys are spread evenly over these
+ * @param size the approximate number of segments. Each range gets a number proportional to its
+ *   width, because keys are spread evenly over tokens
  */
 export function piecesOf(record: RingRecord, self: HostId, size: number): readonly RepairPiece[] {
   const ring = ringOf(record)
@@ -81,7 +82,7 @@ export function piecesOf(record: RingRecord, self: HostId, size: number): readon
   })
 }
 
-/** Cuts a range at the greatest token, if it goes beyond that. */
+/** Splits a range at the greatest token, if it wraps around. */
 function unwrapped(range: Range): readonly Range[] {
   const { left, right } = range
   const isWhole = sameToken(left, right)
@@ -95,10 +96,13 @@ function unwrapped(range: Range): readonly Range[] {
 
 const WHOLE: Range = { left: LAST, right: LAST }
 
-/** The result of `movingIn` by record and label; an entry lives as long as its record. */
+/** Caches `movingIn` by ring record and keyspace label. An entry lives as long as its record. */
 const moving = new WeakMap<RingRecord, Map<string, readonly Range[]>>()
 
-/** Whether the replicas of any part of a range are changing. @param label that of the keyspace */
+/**
+ * Whether the replicas of any part of a range are changing.
+ * @param label the keyspace's label
+ */
 export function isMoving(record: RingRecord, label: string, range: Range): boolean {
   if (record.moves.length === 0) return false
   const held = moving.get(record) ?? new Map<string, readonly Range[]>()
@@ -108,7 +112,7 @@ export function isMoving(record: RingRecord, label: string, range: Range): boole
   return ranges.some((other) => holds(other, range.right) || holds(range, other.right))
 }
 
-/** The ranges of a keyspace whose replicas change by the movements of a record. */
+/** Returns the ranges of a keyspace whose replicas are changed by the record's range movements. */
 function movingIn(record: RingRecord, label: string): readonly Range[] {
   const keyspace = keyspaceLabelled(record, label)
   if (keyspace === undefined) return []

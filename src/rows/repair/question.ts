@@ -1,4 +1,7 @@
-/** The questions of the leader of a round to a replica, and the answers: types and bytes. */
+/**
+ * Types and wire formats of the requests that a repair leader sends to replicas, and of their
+ * responses.
+ */
 import {
   blob,
   checked,
@@ -18,70 +21,78 @@ import { KEY_BYTES } from '../storage.js'
 import { BYTES_MAX, hostId, range, token, written } from '../../cluster/record/fields.js'
 import { NO_ROWS, type Sketch } from './sketch.js'
 
-/** Most items of any list in a question or an answer, so that junk cannot claim more. */
+/** Stops a malformed message from declaring a huge list. */
 const LIST_MAX = 65_536
 
 const key = blob(KEY_BYTES)
 const entries = list(entry, LIST_MAX)
 const ranges = list(range, LIST_MAX)
 /**
- * How many parts or cells the answer is to have: at least one, and no more than fit into one
- * answer.
+ * The requested number of buckets or filter cells: at least one, and no more than fit in a
+ * response.
  */
 const amount = checked(varint, (read) => read > 0 && read <= LIST_MAX)
 
-/** What a replica is to do. */
+/** The operation that the leader requests from a replica. */
 const RepairRequest = union({
   /**
-   * To take no new write stamped up to the promise from now on, and to sketch the piece in parts.
+   * Raise the write barrier to the round's `promise` time, then return a sketch for each of `parts`
+   * buckets of the segment.
    */
   promise: { parts: amount },
-  /** To return a filter of the rows in these ranges. */
+  /** Return an invertible Bloom filter of the rows in these ranges. */
   filter: { cells: amount, ranges },
-  /** To return the outlines of the rows in these ranges. */
+  /** Return a summary of each row in these ranges. */
   outline: { ranges },
-  /** To return these rows, as many as fit into one answer. */
+  /** Return these rows, as many as fit in one response. */
   fetch: { keys: list(key, LIST_MAX) },
-  /** To merge these copies of other replicas. */
+  /** Merge these rows from other replicas. */
   give: { entries },
-  /** To raise the floor to the promise: all replicas hold the same up to there. */
+  /**
+   * Raise the purge watermark to the write barrier, because all replicas are identical up to that
+   * time.
+   */
   raise: {},
   /**
-   * To forget the floor: the replica lacks rows that most others hold, so its disk has lost them.
+   * Reset the purge watermark. The replica lacks rows that a majority has, so its disk has lost
+   * them.
    */
   doubt: {},
 })
 export type RepairRequest = Infer<typeof RepairRequest>
 
 const Question = struct({
-  /** The epoch of the record that names the replicas. */
+  /** The epoch of the ring record that determines the replicas. */
   epoch: varint,
   /** The leader. */
   by: hostId,
   /** The replica. */
   to: hostId,
   /**
-   * The start of the replica from which its first answer in this round came; 0: it has not answered
-   * yet. After a restart it must not go on, see `objectionToRound`.
+   * The session ID from the replica's first response in this round, or 0 before that. A replica
+   * that has since restarted must drop out: see `objectionToRound`.
    */
   life: varint,
   /** The label of the keyspace in the record. */
   keyspace: text(128),
   range,
-  /** The time that all replicas promise, and to which the floor rises; not above `upTo`. */
+  /**
+   * The write barrier that all replicas adopt, and the new purge watermark if the round succeeds.
+   * At most `upTo`.
+   */
   promise: u48,
-  /** Rows stamped later than this are not compared: they may still be on their way. */
+  /** Rows with later timestamps are not compared, because their writes may still be in flight. */
   upTo: u48,
-  /** The floor of the leader: tombstones at or below it are not compared. */
+  /** The leader's purge watermark. Tombstones at or below it are not compared. */
   floor: u48,
   request: RepairRequest,
 })
 export type Question = Infer<typeof Question>
 
-/** What all questions of a round have in common. */
+/** The fields shared by all requests of a round. */
 export type Round = Omit<Question, 'to' | 'life' | 'request'>
 
-/** A part without rows takes one byte: if a replica has few rows, most parts have none. */
+/** An empty bucket takes one byte, because most buckets are empty on a replica with few rows. */
 const sketch: Codec<Sketch> = {
   write: (out, { entries: rows, hash }) => {
     out.varint(rows)
@@ -93,22 +104,20 @@ const sketch: Codec<Sketch> = {
   },
 }
 
-/** What a replica answers, in the order of the requests. */
+/** A replica's response. The variants are in the same order as the operations. */
 const RepairAnswer = union({
   sketches: { life: varint, sketches: list(sketch, LIST_MAX) },
   filter: { filter: blob(BYTES_MAX) },
   outlines: { outlines: list(struct({ key, rank: blob(32), hash: raw(8) }), LIST_MAX) },
   rows: { entries },
-  /**
-   * `gone` has the keys of the copies that the replica refused, for it knows the rows as deleted.
-   */
+  /** `gone` lists the keys that the replica rejected because it knows those rows to be deleted. */
   taken: { gone: list(key, LIST_MAX) },
   raised: {},
   doubted: {},
 })
 export type RepairAnswer = Infer<typeof RepairAnswer>
 
-/** undefined: it is too long for one message. */
+/** Returns undefined if the request is too large for one message. */
 export function questionBytes(question: Question): Uint8Array | undefined {
   return written((out) => Question.write(out, question))
 }
@@ -117,7 +126,7 @@ export function readQuestion(bytes: Uint8Array): Question | undefined {
   return parse(Question, bytes)
 }
 
-/** undefined: it is too long for one message. */
+/** Returns undefined if the response is too large for one message. */
 export function repairAnswerBytes(said: RepairAnswer): Uint8Array | undefined {
   return written((out) => RepairAnswer.write(out, said))
 }

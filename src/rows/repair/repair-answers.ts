@@ -1,6 +1,6 @@
 /**
- * This node as a replica in a round of repair, which it or another node leads: it answers the questions of the leader, one by
- * one. The promise is on the disk before any row is read for a comparison.
+ * The replica's side of a repair round, whether this node or another one leads it. The write
+ * barrier is durable before any row is read for comparison.
  */
 import type { Millis } from '../../base/machine.js'
 import { holds, type Range } from '../../ring/range.js'
@@ -21,32 +21,35 @@ import type { Pace } from '../pace.js'
 import type { Answering } from './repair-service.js'
 import type { WorkerClock } from '../../base/timers.js'
 
-/** Bytes of rows in one answer; the row that passes this limit is the last. */
+/** A fetch response ends with the row that exceeds this size. */
 const ROWS_BYTES = 256 * 1024
 
-/** Tombstones dropped in one task of the store: the writes of clients wait for each task. */
+/** Kept small because client writes wait for each batch. */
 const SETTLED = 256
-/** A floor above all stamps: it shows which tombstones will ever be dropped. */
+/** A purge watermark above all timestamps, used to find the tombstones that will ever be purged. */
 const NO_LATER: Millis = Number.MAX_SAFE_INTEGER
 
 /**
- * How far a promise may lie ahead of this node's clock. The replica refuses writes of clients up to
- * the promise, so a leader whose clock is further ahead would stop them for as long.
+ * How far a write barrier may be ahead of this node's clock. The replica rejects client writes up
+ * to the barrier, so a leader with a fast clock could otherwise block writes for a long time.
  */
 const AHEAD: Millis = 60_000
 
 export interface RepairParts {
-  /** Mends damaged rows as it reads. */
+  /** Must repair corrupt rows as it reads them. */
   readonly storage: Storage
   readonly versions: VersionedStore
   readonly sight: Pick<NodeSight, 'self' | 'record' | 'trusted' | 'time'>
-  /** Limits all that this node reads for others. */
+  /** Limits the rate of all reads on behalf of other nodes. */
   readonly pace: Pace
   readonly time: WorkerClock
-  /** Another number after each start. A round that began before a restart is refused by it. */
+  /** Differs after each start, so that rounds begun before a restart are rejected. */
   readonly life: number
   readonly tell: (finding: Finding) => void
-  /** Told that the rows here are an older copy, such as a restored disk; it may be told for every piece. */
+  /**
+   * Called if the local disk is stale, for example restored from a backup. May be called for every
+   * segment.
+   */
   readonly onEarlier: () => void
 }
 
@@ -54,7 +57,7 @@ const LOST = createFinding('rows.lost', { detectedBy: 'repair' })
 
 export class RepairAnswers implements Answering {
   readonly marks = new MarkCounts()
-  /** Tombstones dropped since the start. */
+  /** The number of tombstones purged since the start. */
   forgotten = 0
   private readonly parts: RepairParts
   private life: number
@@ -64,7 +67,10 @@ export class RepairAnswers implements Answering {
     this.life = parts.life
   }
 
-  /** Takes no further part in the rounds under way, as after a restart: the rows that they have seen may be gone. */
+  /**
+   * Drops out of all rounds in progress, as a restart would, because the rows that they compared
+   * may be gone.
+   */
   leaveRounds(): void {
     this.life++
   }
@@ -74,7 +80,8 @@ export class RepairAnswers implements Answering {
     const isAhead = question.promise > sight.time(time.now()) + AHEAD
     if (isAhead || !this.takesPart(question)) return undefined
     const answer = await this.answer(question)
-    // The record may have changed meanwhile, and a round proves nothing of replicas that it did not ask.
+    // The ring record may have changed meanwhile, and the round proves nothing about replicas that
+    // it did not include.
     if (!this.takesPart(question)) return undefined
     if (answer.kind === 'doubted') tell(LOST)
     return answer
@@ -120,7 +127,10 @@ export class RepairAnswers implements Answering {
     }
   }
 
-  /** Changes the bounds of the piece, unless its range moves by the time at which the store comes to that. */
+  /**
+   * Updates the segment's watermarks, unless this replica has left the round (for example, the
+   * range began to move) by the time the store applies the change.
+   */
   private bind(question: Question, change: (held: Bounds) => Bounds): Promise<void> {
     const spans = spansOf(question.keyspace, question.range)
     return this.parts.versions.bind(spans, (held) =>
@@ -128,10 +138,10 @@ export class RepairAnswers implements Answering {
     )
   }
 
-  /** Makes the promise, and reports a store that is an earlier copy of itself. */
+  /** Raises the write barrier, and reports a stale disk if the previous barrier reveals one. */
   private async promise(question: Question): Promise<void> {
     const { promise, floor } = question
-    /** Bounded by the parts of the piece. */
+    /** Bounded by the watermark spans in the segment. */
     const before: Bounds[] = []
     await this.bind(question, (held) => {
       before.push(held)
@@ -140,10 +150,10 @@ export class RepairAnswers implements Answering {
     if (before.some((held) => isEarlier(held, floor))) this.parts.onEarlier()
   }
 
-  /** Sketches the rows of the piece, and drops the tombstones that all replicas have had. */
+  /** Sketches the segment's rows, and purges the tombstones that all replicas have received. */
   private async sketched(question: Question, parts: number): Promise<readonly Sketch[]> {
     const { keyspace, range, floor } = question
-    /** Tombstones at or below the floor; bounded by the piece. */
+    /** Tombstones at or below the purge watermark; bounded by the segment. */
     const proved: Entry[] = []
     let marks = 0
     const sketcher = new Sketcher(range, parts, question)
@@ -159,7 +169,10 @@ export class RepairAnswers implements Answering {
     return sketcher.sketches()
   }
 
-  /** Hands over the rows of some ranges in order, each as it is at one moment. */
+  /**
+   * Passes the rows of the ranges to a callback in order, under the rate limit. Each span is read
+   * by one scan.
+   */
   private async scan(
     { keyspace }: Question,
     ranges: readonly Range[],
@@ -173,7 +186,7 @@ export class RepairAnswers implements Answering {
       }
   }
 
-  /** @returns the rows with these keys, as many as fit into one answer */
+  /** Reads the rows with these keys, as many as fit in one response. */
   private async fetched(question: Question, keys: readonly Uint8Array[]): Promise<Entry[]> {
     const entries: Entry[] = []
     let bytes = 0
@@ -188,9 +201,9 @@ export class RepairAnswers implements Answering {
   }
 
   /**
-   * Merges copies of other replicas, at the same time, so that they share a batch.
+   * Merges rows from other replicas concurrently, so that they share a write batch.
    *
-   * @returns the keys of those that were refused because the row is deleted
+   * @returns the keys of the rows that were rejected as deleted
    */
   private async merged(question: Question, copies: readonly Entry[]): Promise<Uint8Array[]> {
     const own = copies.filter(({ key }) => isOf(question, key))

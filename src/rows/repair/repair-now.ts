@@ -1,4 +1,4 @@
-/** `murmur repair now`: has all nodes compare the copies of a keyspace before their turn. */
+/** Implements `murmur repair now`, which makes all nodes repair a keyspace ahead of schedule. */
 import { encodeUtf8, readUtf8 } from '../../base/utf8.js'
 import type { NodeSight } from '../node-sight.js'
 import { unknownQuestion, type Rpc, type Service } from '../../base/rpc.js'
@@ -22,10 +22,10 @@ export class RepairNow implements Pick<Service, 'answer'> {
   }
 
   /**
-   * Tells all nodes that keep rows.
+   * Triggers repair on all nodes that store rows.
    *
-   * @param keyspace its label; undefined for all
-   * @returns the nodes that were told, and those that could not be
+   * @param keyspace the keyspace's label; undefined for all keyspaces
+   * @returns the nodes that were notified, and those that could not be reached
    */
   async hasten(
     keyspace?: string,

@@ -1,4 +1,4 @@
-/** The service that takes the questions of rounds of repair which other nodes lead. */
+/** The RPC service that handles requests from repair rounds led by other nodes. */
 import type { Service } from '../../base/rpc.js'
 import type { MarkCounts } from './mark-counts.js'
 import type { Question, RepairAnswer } from './question.js'
@@ -6,11 +6,11 @@ import { readQuestion, repairAnswerBytes } from './question.js'
 
 export const REPAIR = 'repair/ask'
 
-/** This node as a replica in rounds. */
+/** This node's role as a replica in repair rounds. */
 export interface Answering {
-  /** Tombstones that are kept until all replicas are proved equal. */
+  /** Counts the tombstones that are kept until repair shows all replicas to be identical. */
   readonly marks: Pick<MarkCounts, 'of'>
-  /** The answer to a question of a round; undefined where this node takes no part in it. */
+  /** Returns undefined if this node is not taking part in the request's round. */
   said(question: Question): Promise<RepairAnswer | undefined>
 }
 

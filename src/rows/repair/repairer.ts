@@ -1,7 +1,7 @@
 /**
- * Anti-entropy repair: compares the copies of this node with those of the other replicas, piece by piece, and
- * gives each replica the rows that it lacks. `RepairSchedule` decides which piece is next, and `Leader` what the replicas
- * are asked.
+ * Anti-entropy repair: compares this node's rows with the other replicas, segment by segment, and
+ * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and `Leader`
+ * runs the round.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
@@ -22,32 +22,33 @@ import type { HostId } from '../../gossip/identity.js'
 import { REPAIR, type Answering } from './repair-service.js'
 import { Stop, type WorkerClock } from '../../base/timers.js'
 
-/** Bytes of rows in a piece, roughly. */
 const PIECE_BYTES = 32 * 1024 * 1024
-/** After a look that found no piece due: until then there is no other one, unless something happens. */
+/** How long to stay idle after finding no segment due, unless an event intervenes. */
 const REST: Millis = 30_000
-/** The longest that a replica may take to read a piece, which is slow while clients are served. */
+/** How long a replica may take to read a segment, which is slow while it serves clients. */
 const PATIENCE: Millis = 120_000
 /**
- * The rounds at the return of a replica prove nothing of its last minute away. One that is still behind so much later is
- * compared again, and then after twice as long each time.
+ * The rounds run when a replica returns do not cover its last minute of downtime. If it is still
+ * behind after this delay it is repaired again, and the delay doubles each time.
  */
 const STILL_BEHIND: Millis = 120_000
 
-/** The times that a simulation of seconds shortens. */
+/** Repair timings, which simulations shorten. */
 export interface RepairTimes {
-  /** Between two looks whether a piece is due. */
+  /** The interval between checks for a due segment. */
   readonly look: Millis
-  /** After a node has come up: until then nodes may disagree on which of them leads the round of a piece. */
+  /**
+   * The wait after a node comes up, during which nodes may disagree on who leads a segment's round.
+   */
   readonly settling: Millis
   /**
-   * Between two rounds while clients are served, because each round costs two syncs on the disks of all
-   * replicas. A node can still compare 32 MiB a second.
+   * The pause between rounds while clients are being served, because each round costs two disk
+   * syncs on every replica. A node can still compare 32 MiB per second.
    */
   readonly pause: Millis
   /**
-   * A round promises to take no writes with stamps older than this. New writes have newer stamps, unless a clock
-   * is wrong; then the write gets a new stamp.
+   * How far a round's write barrier lags behind the current time. New writes are above the barrier
+   * unless a clock is wrong, in which case the write gets a new timestamp.
    */
   readonly behind: Millis
 }
@@ -66,22 +67,31 @@ export interface RepairerParts {
 }
 
 export class Repairer implements Proving {
-  /** Rounds, and rows given to replicas that lacked them, since the start. */
+  /** Totals since the start: rounds led, and rows sent to replicas that lacked them. */
   readonly counts = { rounds: 0, given: 0 }
   private readonly parts: RepairerParts
   private readonly rota: RepairSchedule
   private bounds = BoundsMap.of([])
-  /** Since when each keyspace has a piece that was never proved equal; bounded by the keyspaces. */
+  /**
+   * Since when each keyspace has had a segment that was never fully repaired; bounded by the
+   * keyspaces.
+   */
   private unproved = new Map<string, Millis>()
-  /** The members that are up and behind: since when, and after how long they are compared again. Bounded by the members. */
+  /**
+   * Live members that are behind, with the time since when and the delay before their next repair.
+   * Bounded by the members.
+   */
   private lagging = new Map<HostId, { readonly since: Millis; wait: Millis }>()
   private readonly time: WorkerClock
   private readonly times: RepairTimes
   private readonly ending = new Stop()
   private working = false
-  /** The pause after all pieces that were due; shorter where a round broke off, whose piece is due again soon. */
+  /**
+   * The pause after all due segments are done. It is shortened after a failed round, whose segment
+   * is soon due again.
+   */
   private rest: Millis = REST
-  /** Until then no piece is due, as far as this node knows. */
+  /** As far as this node knows, no segment is due before this time. */
   private restUntil: Millis = 0
   private quietUntil: Millis = 0
   private epoch = 0
@@ -103,12 +113,15 @@ export class Repairer implements Proving {
     void this.watch()
   }
 
-  /** The pieces in which the rows of this node are compared. */
+  /** The repair segments of this node's ranges. */
   get pieces(): readonly RepairPiece[] {
     return this.rota.pieces
   }
 
-  /** Whether the pieces, and so the proofs, are still those of an earlier record: they may leave out ranges. */
+  /**
+   * Whether the segments, and so the reported repair progress, stem from an older ring record and
+   * may omit ranges.
+   */
   get isOutdated(): boolean {
     return this.rota.isOutdatedAt(this.parts.sight.epoch)
   }
@@ -137,7 +150,10 @@ export class Repairer implements Proving {
     this.restUntil = 0
   }
 
-  /** Has a piece compared soon, because another replica still has a row of it that was deleted. */
+  /**
+   * Schedules prompt repair of a row's segment, because another replica still has that row although
+   * it was deleted.
+   */
   dispute(key: Uint8Array): void {
     const place = rowPlace(key)
     if (place === undefined) return
@@ -145,7 +161,10 @@ export class Repairer implements Proving {
     this.restUntil = 0
   }
 
-  /** Has the pieces of a node compared soon that was down, and may lack newer rows. */
+  /**
+   * Schedules prompt repair of the segments shared with a replica that was down and may lack recent
+   * writes.
+   */
   returned(hostId: HostId): void {
     this.rota.returned(hostId)
     this.restUntil = 0
@@ -185,7 +204,7 @@ export class Repairer implements Proving {
     }
   }
 
-  /** Members that may still have rows of ranges that they no longer keep. */
+  /** Members that may still have rows of ranges that they no longer own. */
   private get unclean(): readonly HostId[] {
     const { sight } = this.parts
     return sight.record === undefined ? [] : uncleaned(sight.record, sight.said(CLEANED_FACT))
@@ -195,9 +214,9 @@ export class Repairer implements Proving {
     return Math.min(...spansOf(keyspace, range).map((span) => this.bounds.least(span).floor))
   }
 
-  /** Reads the floors of the store, which rounds that other nodes lead raise too. */
+  /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
   async refresh(): Promise<void> {
-    // Where the store fails, `RowsHealth` reports it.
+    // Store failures are reported by `RowsHealth`.
     this.bounds = await this.parts.versions.boundsNow().catch(() => this.bounds)
   }
 
@@ -220,7 +239,7 @@ export class Repairer implements Proving {
       }
       this.lookForUnproved()
     } catch {
-      // The store has failed, which `RowsHealth` reports. The next look tries again.
+      // The store failed, which `RowsHealth` reports. A later poll retries.
     } finally {
       this.working = false
       this.restUntil = Math.min(this.restUntil, this.time.now() + this.rest)
@@ -265,7 +284,8 @@ export class Repairer implements Proving {
     const isWhole = result.compared.length === piece.replicas.length
     if (isWhole) this.rota.answered(piece.replicas, now)
     const refused = result.refused.filter(isThere)
-    // While a replica is away, a store of its own gives no answer at all: only one that stopped answering tells of a failure.
+    // An external store sends no response at all while any replica is down. In that case the round
+    // counts as failed only if a replica responded at first and then stopped.
     const hasStopped = (hostId: HostId): boolean =>
       isThere(hostId) && !result.compared.includes(hostId) && !refused.includes(hostId)
     if (!isWhole && (piece.replicas.every(isThere) || piece.replicas.some(hasStopped))) {

@@ -1,13 +1,15 @@
 /**
- * A round of repair over one piece, as the replica that leads it runs it:
+ * The leader's side of a repair round over one segment:
  *
- * 1. All replicas promise to take no new write up to some time, and send sketches of their rows.
- * 2. Where sketches differ, filters tell which rows do, and outlines who has the newest version.
- * 3. Each replica is given the rows that it lacks.
- * 4. If all replicas took part, they raise their floor to the promise.
+ * 1. All replicas raise their write barrier, so that they accept no new write up to that time, and
+ *   return sketches of their rows.
+ * 2. If sketches differ, invertible Bloom filters identify the differing rows, and per-row
+ *   summaries show which replica has the newest version.
+ * 3. Each replica is sent the rows that it lacks.
+ * 4. If all replicas took part, they raise their purge watermark to the write barrier.
  *
- * The round is a generator: it yields questions, which are asked of the replicas at the same time,
- * and goes on with the answers.
+ * The round is a generator. It yields requests, which the caller sends concurrently, and resumes
+ * with the responses.
  */
 import { at } from '../../base/assert.js'
 import { compareBytes } from '../../base/byte-order.js'
@@ -22,31 +24,33 @@ import { joined, partOf, type RepairPiece } from './piece.js'
 import type { Question, Round, RepairAnswer, RepairRequest } from './question.js'
 import type { Outline, Sketch } from './sketch.js'
 
-/** A whole round. An answer is undefined if the replica is down or takes no part. */
+/** A complete round. A response is undefined if the replica is down or not taking part. */
 export type Rounds = Generator<readonly Question[], Result, readonly (RepairAnswer | undefined)[]>
 
 export interface Result {
   /** The replicas that took part to the end. */
   readonly compared: readonly HostId[]
-  /** The replicas that did not answer the first question, or took no rows: the size of the piece matters to neither. */
+  /**
+   * The replicas that did not respond to the first request, or failed to store rows. Neither
+   * failure depends on the segment's size.
+   */
   readonly refused: readonly HostId[]
-  /** They hold the same rows up to the time of the round. */
+  /** Whether those replicas hold the same rows up to the time of the round. */
   readonly equal: boolean
-  /** Rows that were given to replicas that lacked them. */
+  /** The number of rows sent to replicas that lacked them. */
   readonly given: number
 }
 
-/** Sketches that each replica sends of a piece, one for each part. */
+/** Each replica returns one sketch per bucket. */
 const PARTS = 256
-/** Cells of the largest filter: 20 bytes each, it must fit into one answer. */
+/** A cell takes 20 bytes, and the filter must fit in one response. */
 const CELLS = 40_000
 /**
- * How many cells of a filter are as long as one outline: beyond that, outlines are the cheaper way.
+ * The size of a row summary, measured in filter cells. Beyond this many cells per row, summaries
+ * are cheaper than a filter.
  */
 const CELLS_AN_OUTLINE = 2
-/** Rows whose outlines are asked for in one question. */
 const OUTLINES = 4096
-/** Rows that are asked for in one question. */
 const KEYS = 256
 
 /** A row whose newest version some replicas lack. */
@@ -54,11 +58,14 @@ interface Lack {
   readonly key: Uint8Array
   readonly from: HostId
   readonly to: readonly HostId[]
-  /** No replica has another version of the same time, such as one with a bid. */
+  /**
+   * Whether no replica has a different version with the same time, such as one with a fencing
+   * token.
+   */
   readonly isSole: boolean
 }
 
-/** A row that has been fetched, for the replicas that lack it. */
+/** A fetched row, with the replicas that lack it. */
 interface Brought {
   readonly entry: Entry
   readonly lack: Lack
@@ -70,34 +77,34 @@ interface Gone {
   readonly key: Uint8Array
 }
 
-/** A row that some replicas hold, and that those in `by` know to be deleted. */
+/** A row that the `holders` have, but that the replicas in `by` know to be deleted. */
 interface Disputed {
   readonly entry: Entry
   readonly by: readonly HostId[]
   readonly holders: readonly HostId[]
 }
 
-/** A part of the piece in which replicas differ. */
+/** A subrange of the segment in which the replicas differ. */
 interface Part {
   readonly range: Range
-  /** The most rows that any replica has in it. */
+  /** The largest number of rows that any replica has in the subrange. */
   readonly entries: number
 }
 
-/** Leads one round; a further round needs another one. */
+/** Leads a single repair round. Use a new instance for each round. */
 export class Leader {
   private readonly round: Round
-  /** The replicas of the piece; bounded by its keyspace. */
+  /** Bounded by the keyspace's replication factor. */
   private readonly all: readonly HostId[]
-  /** Replicas that have answered every question so far; bounded by the replicas, as the next. */
+  /** Replicas that have responded to every request so far; bounded by the replicas. */
   private there: readonly HostId[]
-  /** By replica, the life from which it answered first, see `Question.life`; bounded likewise. */
+  /** The session ID in each replica's first response; bounded by the replicas. */
   private readonly lives = new Map<HostId, number>()
-  /** Replicas that did not answer when they were given rows, as with a full disk; bounded likewise. */
+  /** Replicas that failed when sent rows, for example with a full disk; bounded by the replicas. */
   private readonly unable = new Set<HostId>()
-  /** How many copies replicas have taken. */
+  /** The number of rows that replicas have accepted. */
   private given = 0
-  /** How many copies replicas have refused, for they know the rows as deleted. */
+  /** The number of rows that replicas have rejected as deleted. */
   private disputed = 0
 
   constructor(round: Round, { replicas }: Pick<RepairPiece, 'replicas'>) {
@@ -107,8 +114,9 @@ export class Leader {
   }
 
   /**
-   * @param mayRaise false while a former owner may still hold rows of the piece, see
-   *   cleaned-fact.ts
+   * Runs the round.
+   * @param mayRaise whether the purge watermark may advance; false while a former owner may still
+   *   hold rows of the segment (see `cleaned-fact.ts`)
    */
   *run(mayRaise: () => boolean): Rounds {
     const { range } = this.round
@@ -137,8 +145,8 @@ export class Leader {
   }
 
   /**
-   * Narrows parts down to the rows that differ, each as a range of its own. The parts stay as they
-   * are if filters would take more bytes than the outlines of all their rows.
+   * Narrows differing buckets down to single-token ranges for the rows that differ. Returns the
+   * buckets unchanged if filters would be larger than summaries of all their rows.
    */
   private *narrow(parts: readonly Part[]): Asking<readonly Part[]> {
     const rows = parts.reduce((sum, { entries }) => sum + entries, 0)
@@ -152,10 +160,11 @@ export class Leader {
   }
 
   /**
-   * Asks every replica, also those with equal sketches: one of them may have overwritten a row since, and then shows
-   * nothing of it. Another that lacks the row would look equal, and get a floor without the row.
+   * Compares the filters of all replicas, even those with equal sketches. One of these may since
+   * have overwritten a row, which then drops out of its filter. A replica that lacks the row would
+   * look equal to it, and would raise its purge watermark without having the row.
    *
-   * @returns the rows that differ; undefined: more cells are needed
+   * @returns the tokens of the differing rows, or undefined if more cells are needed
    */
   private *compareFilters(
     parts: readonly Part[],
@@ -172,7 +181,7 @@ export class Leader {
       : distinctTokens(found.flatMap((tokens) => tokens ?? []))
   }
 
-  /** Gives each replica what it lacks in these parts. */
+  /** Sends each replica the rows that it lacks in these ranges. */
   private *mend(parts: readonly Part[]): Asking<void> {
     if (this.there.length < 2) return
     const ranges = joined(parts.map(({ range }) => range))
@@ -185,24 +194,25 @@ export class Leader {
       const held = lacks.filter(({ from }) => from === by)
       for (let from = 0; from < held.length; from += KEYS) {
         let left: readonly Lack[] = held.slice(from, from + KEYS)
-        // An answer may hold fewer rows than were asked for: the rest is fetched by another
-        // question.
+        // A response may contain fewer rows than requested, so fetch the rest with further
+        // requests.
         while (left.length > 0) left = yield* this.bring(by, left)
       }
     }
   }
 
   /**
-   * Fetches rows from a replica, and gives them to those that lack them.
+   * Fetches rows from one replica and sends them to the replicas that lack them.
    *
-   * @returns the rows left over
+   * @returns the rows that did not fit in the response
    */
   private *bring(by: HostId, lacks: readonly Lack[]): Asking<readonly Lack[]> {
     const keys = lacks.map(({ key }) => key)
     const entries = yield* this.fetch(by, keys)
     const last = entries.at(-1)
     if (last === undefined) return []
-    // Rows missing from the answer are tombstones dropped since, which all replicas have had.
+    // Rows missing from the response are tombstones that were purged since, which all replicas had
+    // received.
     const rows = entries.flatMap((entry) => {
       const lack = lacks.find(({ key }) => compareBytes(key, entry.key) === 0)
       return lack === undefined ? [] : [{ entry, lack }]
@@ -225,14 +235,14 @@ export class Leader {
     )
     this.given += said.reduce((sum, [to]) => sum + entriesFor(to).length, -gone.length)
     this.disputed += gone.length
-    // A dispute can be settled only if all replicas are there, for their copies are counted.
+    // Disputes are decided by counting holders, so all replicas must be present.
     if (gone.length > 0 && this.isWhole) yield* this.settleDeletions(rows, gone)
   }
 
   /**
-   * Settles rows that some replicas hold and others know as deleted. If a majority holds a row, the
-   * disks of the others have lost it. If not, an old disk has brought it back. Holders whose versions
-   * differ are counted in the next round: this one makes them equal.
+   * Resolves rows that some replicas hold and others know to be deleted. If a majority holds a row,
+   * the other replicas' disks have lost it. Otherwise a stale disk has resurrected it. If the
+   * holders' versions differ, this round makes them equal and the next one decides.
    */
   private *settleDeletions(rows: readonly Brought[], gone: readonly Gone[]): Asking<void> {
     const disputed = rows.flatMap(({ entry, lack }) => {
@@ -241,15 +251,15 @@ export class Leader {
       const isHeld = holders.length >= majority(this.all.length)
       return by.length === 0 || !lack.isSole ? [] : [{ entry, by, holders, isHeld }]
     })
-    // Replicas that lost rows forget their floor, and so take the missing rows in the next round.
+    // Replicas that lost rows reset their purge watermark, so that they accept the missing rows in
+    // the next round.
     const losers = disputed.flatMap(({ by, isHeld }) => (isHeld ? by : []))
     yield* this.ask((to) => (losers.includes(to) ? { kind: 'doubt' } : undefined))
     const few = disputed.filter(({ isHeld }) => !isHeld)
     const overwritten = yield* this.overwritten(few)
-    // A replica that has not answered may have overwritten any of them.
+    // A replica that did not respond may have overwritten any of these rows.
     if (!this.isWhole) return
-    // Rows that an old disk brought back are deleted again, by a tombstone with the stamp of the
-    // row.
+    // Delete resurrected rows again, using a tombstone with the row's own timestamp.
     yield* this.ask((to) => {
       const entries = few.flatMap(({ entry: { key, value }, holders }) =>
         overwritten.has(key.join()) || !holders.includes(to) ? [] : [{ key, value: endOf(value) }],
@@ -259,8 +269,9 @@ export class Leader {
   }
 
   /**
-   * The keys of rows of which a replica has a version that is too new for this round. It has shown nothing of the row, and
-   * may have been one of its holders. A later round gives that version to all.
+   * Returns the keys of rows for which some replica has a version too new for this round. That
+   * replica reported nothing about the row, and may have been one of its holders. A later round
+   * spreads the new version.
    */
   private *overwritten(rows: readonly Disputed[]): Asking<ReadonlySet<string>> {
     const newer = new Set<string>()
@@ -277,7 +288,10 @@ export class Leader {
     return newer
   }
 
-  /** The first rows that a replica has of these keys, as many as fit into an answer; none where it does not answer. */
+  /**
+   * Fetches as many of these rows as fit in one response. Returns none if the replica does not
+   * respond.
+   */
   private *fetch(from: HostId, keys: readonly Uint8Array[]): Asking<readonly Entry[]> {
     const said = yield* this.ask((to) => (to === from ? { kind: 'fetch', keys } : undefined))
     const [, answer] = said[0] ?? []
@@ -285,9 +299,9 @@ export class Leader {
   }
 
   /**
-   * Asks the replicas that are still in the round; one that does not answer is out of it.
+   * Sends a request to each replica still in the round. A replica that does not respond drops out.
    *
-   * @param requestFor undefined: this replica is not asked
+   * @param requestFor returns undefined to skip a replica
    */
   private *ask(
     requestFor: (to: HostId) => RepairRequest | undefined,
@@ -309,15 +323,15 @@ export class Leader {
 }
 
 type Told<T> = readonly [HostId, T]
-/** A step of a round, which asks questions and returns a result. */
+/** A step of a round, which yields requests and returns a result. */
 type Asking<T> = Generator<readonly Question[], T, readonly (RepairAnswer | undefined)[]>
 
 const NOTHING = new Uint8Array()
 
 /**
- * The parts in which replicas differ.
+ * Returns the buckets in which the replicas differ.
  *
- * @param said the sketches of each replica, one for each part
+ * @param said each replica's sketches, one per bucket
  */
 function differing(range: Range, said: readonly Told<readonly Sketch[]>[]): Part[] {
   const different: Part[] = []
@@ -330,8 +344,8 @@ function differing(range: Range, said: readonly Told<readonly Sketch[]>[]): Part
 }
 
 /**
- * Whether all replicas that sent sketches have the same one of a part. Written as a loop, for it
- * runs for every part of every round, and mostly finds no difference.
+ * Whether all replicas that sent sketches agree on a bucket. Written as a plain loop because it
+ * runs for every bucket of every round.
  */
 function areAlike(said: readonly Told<readonly Sketch[]>[], part: number): boolean {
   let first: Sketch | undefined
@@ -344,7 +358,10 @@ function areAlike(said: readonly Told<readonly Sketch[]>[], part: number): boole
   return true
 }
 
-/** Groups neighbouring parts into batches of OUTLINES rows at most, or of one larger part. */
+/**
+ * Groups consecutive ranges into batches of at most `OUTLINES` rows. A larger range forms its own
+ * batch.
+ */
 function batched(parts: readonly Part[]): readonly (readonly Part[])[] {
   const batches: Part[][] = []
   let rows = Infinity
@@ -358,9 +375,9 @@ function batched(parts: readonly Part[]): readonly (readonly Part[])[] {
 }
 
 /**
- * Which replicas lack the newest version of which row, in order of key.
+ * Determines which replicas lack the newest version of each row, sorted by key.
  *
- * @param starter the leader: rows that it has itself are fetched from no other replica
+ * @param starter the leader, which is the preferred source for rows that it has
  */
 function lacksOf(said: readonly Told<readonly Outline[]>[], starter: HostId): readonly Lack[] {
   const rows = new Map<string, Map<HostId, Outline>>()
@@ -373,7 +390,8 @@ function lacksOf(said: readonly Told<readonly Outline[]>[], starter: HostId): re
   const lacks = [...rows.values()].flatMap((held) => {
     const newest = [...held.values()].reduce((a, b) => (compareBytes(b.rank, a.rank) > 0 ? b : a))
     const tops = [...held].filter(([, { rank }]) => compareBytes(rank, newest.rank) === 0)
-    // Versions of one stamp may differ, by a bid for example: all replicas get all, and merge them.
+    // Versions with the same timestamp may still differ, for example in a fencing token. Every
+    // replica receives all of them and merges them.
     const different = new Map(tops.map(([by, outline]) => [outline.hash.join(), { by, outline }]))
     return [...different].flatMap(([hash, { by, outline }]): Lack[] => {
       const has = (other: HostId): boolean => held.get(other)?.hash.join() === hash

@@ -1,7 +1,7 @@
 /**
- * Decides which piece a node compares next. Any replica of a piece can lead a round. The first one
- * that is up does, and another one only if the piece is overdue by a quarter of its interval.
- * Rounds that overlap do no harm, so the replicas need not agree on a leader.
+ * Decides which segment a node repairs next. Any replica of a segment can lead its round. Normally
+ * the first live replica does; the others step in only if the segment is overdue by a quarter of
+ * the interval. Overlapping rounds are harmless, so the replicas need not agree on a leader.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -11,45 +11,48 @@ import type { RingRecord } from '../../cluster/record/record.js'
 import { isTooFarAhead } from '../hybrid-clock.js'
 import { partsOf, piecesOf, type RepairPiece } from './piece.js'
 
-/** The interval at which every piece is compared. */
+/** The interval at which every segment is repaired. */
 export const EVERY: Millis = 12 * 3_600_000
-/** Replicas other than the first wait for this many times EVERY before they lead a round. */
+/** Replicas other than the first wait this multiple of `EVERY` before leading a round. */
 const PATIENCE = 1.25
-/** The least pause between two rounds of a piece, unless a replica returns. */
+/** The minimum time between two rounds of a segment, unless a replica returns. */
 const AGAIN: Millis = 60_000
-/** The same pause after a round in which a replica was missing: its return ends the pause. */
+/**
+ * The minimum time after a round in which a replica was missing. The replica's return ends the
+ * wait.
+ */
 const AWAY: Millis = 3_600_000
-/** The pause after a round that broke off; it grows by as much with each failure in a row. */
+/** The delay after a failed round grows by this much with each consecutive failure. */
 const SOON: Millis = 1000
 /**
- * How many times a piece is halved at most after rounds that broke off, in case it is too large for
- * one: once more for each doubling of the store since the piece was cut. The first failure halves
- * nothing, for it may have been due to a new record.
+ * A segment whose rounds keep failing may be too large, so it is halved up to this many times, plus
+ * once for each doubling of the store since the segments were computed. The first failure does not
+ * halve it, since a new ring record may be the cause.
  */
 const HALVINGS = 8
 
-/** A piece with what decides when it is compared. Times are epoch milliseconds. */
+/** The scheduling state of a segment. Times are epoch milliseconds. */
 interface Turn {
   readonly piece: RepairPiece
-  /** A replica may lack rows of the piece, or an operator wants it compared now. */
+  /** A replica may lack rows of the segment, or an operator has requested its repair. */
   urgent: boolean
   /**
-   * Another replica holds a row that this node knows as deleted: a round finds out which is right.
+   * Another replica holds a row that this node knows to be deleted. A round decides which is right.
    */
   disputed: boolean
-  /** When this node led the last round of the piece, or else when it began to keep the piece. */
+  /** When this node last led a round of the segment, or else when it began to own the segment. */
   since: Millis
   notBefore: Millis
   readonly halved: number
-  /** Rounds in a row that broke off. */
+  /** The number of consecutive failed rounds. */
   failures: number
-  /** When the last of them did. */
+  /** The time of the last failed round. */
   failedAt: Millis
-  /** See `Ended.isHeld`. */
-  held: boolean
   /**
-   * A replica has returned since the last round of the piece began, so that round does not count.
+   * The last round could not raise the purge watermark, because former owners have not cleaned up.
    */
+  held: boolean
+  /** The segment became urgent again after its last round began, so that round does not count. */
   again: boolean
 }
 
@@ -57,33 +60,41 @@ export interface Ended {
   /** All replicas took part to the end. */
   readonly isWhole: boolean
   /**
-   * The replicas hold the same; false: a deletion was in dispute, and another round must settle it.
+   * Whether the replicas are identical. False if a deletion was disputed, which another round must
+   * resolve.
    */
   readonly isEqual: boolean
   /**
-   * All took part, but the floor could not rise: a former owner may still hold rows of the piece.
+   * All replicas took part, but the purge watermark could not advance because a former owner may
+   * still hold rows of the segment.
    */
   readonly isHeld: boolean
 }
 
-/** What the choice of a piece depends on. */
+/** The node state that scheduling depends on. */
 export interface ScheduleInput {
   readonly self: HostId
   isPresent(hostId: HostId): boolean
-  /** Epoch milliseconds of the floor of a piece. */
+  /** Returns a segment's purge watermark, in epoch milliseconds. */
   floorOf(piece: RepairPiece): Millis
 }
 
 export class RepairSchedule {
   private readonly duty: ScheduleInput
   private epoch = 0
-  /** The latest time given to `under`. */
+  /** The last time passed to `under`. */
   private now: Millis = 0
-  /** The `size` given to `under` when the pieces were cut, and the latest one; at least 1. */
+  /**
+   * The target number of segments when they were last computed (`cut`) and now (`latest`); at least
+   * 1.
+   */
   private readonly sizes = { cut: 1, latest: 1 }
-  /** Bounded by the pieces that the node keeps. */
+  /** Bounded by the node's repair segments. */
   private turns: readonly Turn[] = []
-  /** When each replica last took part in a whole round; bounded by the members of the ring over time. */
+  /**
+   * When each replica last took part in a complete round; bounded by all past and present ring
+   * members.
+   */
   private readonly answers = new Map<HostId, Millis>()
 
   constructor(duty: ScheduleInput) {
@@ -94,12 +105,15 @@ export class RepairSchedule {
     return this.turns.map(({ piece }) => piece)
   }
 
-  /** Whether there are pieces that were cut under another record than that of an epoch. */
+  /** Whether the current segments were computed for a different epoch. */
   isOutdatedAt(epoch: number): boolean {
     return this.turns.length > 0 && this.epoch !== epoch
   }
 
-  /** The node acts on this record. @param size about how many pieces to make, see `piecesOf` */
+  /**
+   * Updates the clock, and recomputes the segments if the epoch has changed.
+   * @param size the approximate number of segments
+   */
   under(record: RingRecord, size: number, now: Millis): void {
     if (now < this.now) this.setBack(this.now - now)
     this.now = now
@@ -109,19 +123,21 @@ export class RepairSchedule {
     const before = new Map(this.turns.map((turn) => [nameOf(turn.piece), turn]))
     this.epoch = record.epoch
     this.turns = piecesOf(record, this.duty.self, size).map((piece) => {
-      // New pieces are urgent, see START: after a start or a movement replicas may lack writes.
+      // New segments start as urgent, because replicas may lack writes after a restart or a range
+      // movement.
       return { ...START, since: now, ...before.get(nameOf(piece)), piece }
     })
   }
 
-  /** A replica was down, and is up again. */
+  /** Marks the segments of a replica that is up again as urgent. */
   returned(hostId: HostId): void {
     for (const turn of this.turns) if (turn.piece.replicas.includes(hostId)) hurry(turn)
   }
 
   /**
-   * Another replica holds a row that this node knows as deleted. This node leads the next round of
-   * the piece, even if it is not the first replica: the others do not know of the dispute.
+   * Records that another replica holds a row that this node knows to be deleted. This node leads
+   * the segment's next round even if it is not the first replica, because only it knows of the
+   * dispute.
    */
   dispute(keyspace: string, token: Token): void {
     for (const turn of this.turns) {
@@ -131,7 +147,10 @@ export class RepairSchedule {
     }
   }
 
-  /** Compares soon: everything, one keyspace by its label, or one range of that. */
+  /**
+   * Marks segments as urgent: all of them, those of one keyspace (by label), or those in one range
+   * of it.
+   */
   hasten(keyspace?: string, range?: Range): void {
     for (const turn of this.turns) {
       const { piece } = turn
@@ -140,18 +159,21 @@ export class RepairSchedule {
     }
   }
 
-  /** Whether some floor waits for former owners to clean up, see `Ended.isHeld`. */
+  /** Whether some purge watermark is waiting for former owners to clean up. */
   get isHeld(): boolean {
     return this.turns.some(({ held }) => held)
   }
 
-  /** The former owners have cleaned up: pieces whose floor could not rise are compared again. */
+  /** Reschedules the segments whose purge watermark was waiting for former owners to clean up. */
   free(): void {
     for (const turn of this.turns) if (turn.held) hurry(turn)
   }
 
   // ANCHOR: next
-  /** The piece whose turn it is; undefined: none is due. @param now epoch milliseconds */
+  /**
+   * Returns the segment to repair next, or undefined if none is due.
+   * @param now epoch milliseconds
+   */
   next(now: Millis): RepairPiece | undefined {
     let best: { readonly turn: Turn; readonly floor: Millis } | undefined
     for (const turn of this.turns) {
@@ -171,22 +193,24 @@ export class RepairSchedule {
     turn.held = isHeld
     turn.failures = 0
     turn.since = now
-    // A replica returned during the round: the piece stays urgent.
+    // The segment became urgent again during the round, for example because a replica returned.
     if (turn.again) return
     turn.urgent = turn.disputed = !isEqual
     turn.notBefore = now + (isWhole ? AGAIN : AWAY)
   }
 
-  /** These replicas took part in a round to its end. */
+  /** Records that these replicas completed a round. */
   answered(replicas: readonly HostId[], now: Millis): void {
     for (const hostId of replicas) this.answers.set(hostId, now)
   }
 
   /**
-   * A round broke off though its replicas are up. After two failures the piece is halved.
+   * Records a round that failed although its replicas are up. After two failures the segment is
+   * halved.
    *
-   * @param refused replicas that refused at once. One that refuses all pieces, as while its disk is full, would do so with
-   *   smaller ones too, and the others would write and read for each of them
+   * @param refused the replicas that rejected the round outright. If one of them is rejecting all
+   *   segments, for example with a full disk, halving would not help and would only add work for
+   *   the others
    */
   failed(piece: RepairPiece, now: Millis, refused: readonly HostId[] = []): void {
     const turn = this.turns.find((each) => each.piece === piece)
@@ -203,7 +227,7 @@ export class RepairSchedule {
     this.turns = this.turns.flatMap((each) => (each === turn ? halves : [each]))
   }
 
-  /** The clock was set back: the pauses that it measures would last longer by as much. */
+  /** Compensates for a clock that was set back, which would otherwise lengthen every wait. */
   private setBack(by: Millis): void {
     for (const turn of this.turns) {
       turn.since -= by
@@ -212,15 +236,15 @@ export class RepairSchedule {
     }
   }
 
-  /** Whether a piece is due, and this node is to lead its round. */
+  /** Whether a segment is due and this node should lead its round. */
   private isOurs({ piece, urgent, disputed, since }: Turn, now: Millis): boolean {
     if (disputed) return true
     const { duty } = this
     const isThere = (hostId: HostId): boolean => hostId === duty.self || duty.isPresent(hostId)
     const first = piece.replicas.find(isThere)
     const floor = duty.floorOf(piece)
-    // A floor far ahead was raised by a wrong clock, and does not say when the piece was compared. One that is a little
-    // ahead does: this node's clock may be behind that of the node which led the round.
+    // A watermark far in the future came from a wrong clock, and does not show when the segment was
+    // repaired. One slightly ahead is valid, because this node's clock may lag behind the leader's.
     const isWrong = isTooFarAhead({ millis: floor, counter: 0 }, now)
     const age = now - (isWrong ? since : Math.max(since, floor))
     return first === duty.self ? urgent || age >= EVERY : age >= EVERY * PATIENCE

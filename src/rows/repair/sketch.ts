@@ -1,11 +1,12 @@
 /**
- * Short summaries of rows, by which replicas are compared. A sketch summarizes all rows in a part
- * of a range: equal sketches mean equal rows, as equal hashes in a Merkle tree do. An outline
- * summarizes a single row.
+ * Compact summaries by which replicas are compared. A sketch covers all rows in one bucket (an
+ * equal-width subrange): equal sketches mean equal rows, like equal hashes in a Merkle tree. A row
+ * summary covers a single row.
  *
- * Writes after the time of the round are left out, for they may still be on their way to some
- * replicas. So are tombstones at or below the floor, for replicas drop these at different times.
- * Rows that a wrong clock has stamped far ahead are compared: their time may never come.
+ * Writes later than the round's time are excluded, because they may not have reached all replicas
+ * yet. So are tombstones at or below the purge watermark, which replicas purge at different times.
+ * Rows that a wrong clock timestamped far in the future are included, since their time may never
+ * come.
  */
 import type { Millis } from '../../base/machine.js'
 import { scramble } from '../../base/random.js'
@@ -19,42 +20,47 @@ import { settled } from '../store/write-rules.js'
 import type { Filter } from './filter.js'
 import { borderOf } from './piece.js'
 
-/** What is compared of the rows of a piece. */
+/** The time window that selects which row versions are compared. */
 export interface Extent {
-  /** Rows stamped later are left out, unless by more than AHEAD_MAX. */
+  /** Rows with later timestamps are excluded, unless they are later by more than `AHEAD_MAX`. */
   readonly upTo: Millis
-  /** The floor of the leader: tombstones at or below it are left out. */
+  /** The leader's purge watermark. Tombstones at or below it are excluded. */
   readonly floor: Millis
 }
 
-/** The summary of the rows in one part of a range. */
+/** The number and combined hash of the rows in one bucket. */
 export interface Sketch {
   readonly entries: number
-  /** The exclusive or of the hashes of all rows, 64 bits. */
+  /** The 64-bit XOR of the hashes of all rows. */
   readonly hash: Token
 }
 
 export const NO_ROWS: Sketch = { entries: 0, hash: { hi: 0, lo: 0 } }
 
-/** The summary of a single row, which tells which replica has the newest version. */
+/** The summary of a single row, which shows which replica has the newest version. */
 export interface Outline {
   readonly key: Uint8Array
-  /** The beginning of the version, up to the time: the greater bytes are the newer version. */
+  /**
+   * The encoded version's prefix, up to and including its time. A bytewise greater rank is a newer
+   * version.
+   */
   readonly rank: Uint8Array
   /** The hash of the whole version, 8 bytes. */
   readonly hash: Uint8Array
 }
 
-/** Makes the sketches of a range that is cut into parts of equal width, from its rows in order. */
+/**
+ * Builds the sketches of a range's equal-width buckets from its rows, which must be added in order.
+ */
 export class Sketcher {
   private readonly range: Range
   private readonly extent: Extent
-  /** Bounded: one sketch for each part, NO_ROWS until the last row of the part was added. */
+  /** Bounded: one sketch per bucket, which stays empty until the bucket is closed. */
   private readonly done: Sketch[]
-  /** The part of the last row, and the last token of that part. */
+  /** The current bucket, and its last token. */
   private part = 0
   private border: Token
-  /** The sketch of that part so far: its rows, and the two words of its hash. */
+  /** The current bucket's row count and the two words of its hash. */
   private entries = 0
   private hi = 0
   private lo = 0
@@ -73,26 +79,25 @@ export class Sketcher {
     if (this.isBehind(token)) this.goTo(token)
     const { hi, lo } = hashOf(compared.value)
     this.entries++
-    // Mixed with the token: else the same change in two rows would cancel out in the exclusive or.
+    // Mix in the token. Otherwise the same change in two rows would cancel out in the XOR.
     this.hi ^= scramble(hi, token.lo)
     this.lo ^= scramble(lo, token.hi)
   }
 
-  /** To be called once, after the last row. */
+  /** Returns the sketches. Call it once, after the last row. */
   sketches(): readonly Sketch[] {
     this.end()
     return this.done
   }
 
-  /** Whether a token lies after the present part. */
   private isBehind(token: Token): boolean {
     if (this.part === this.done.length - 1) return false
     return sameToken(this.border, this.range.left) || compareTokens(token, this.border) > 0
   }
 
   /**
-   * Goes on to the part of a token. Its number is computed from the width, and may be one off, for
-   * borders are rounded; so the search begins a little before.
+   * Advances to a token's bucket. The index estimated from the width may be off by one because
+   * boundaries are rounded, so the search starts slightly before it.
    */
   private goTo(token: Token): void {
     this.end()
@@ -110,7 +115,7 @@ export class Sketcher {
   }
 }
 
-/** The outline of a row; undefined if the row is not compared. */
+/** Returns undefined if the row is excluded from the comparison. */
 export function outlineOf(entry: Entry, extent: Extent): Outline | undefined {
   const compared = comparedOf(entry, extent)
   if (compared === undefined) return undefined
@@ -128,12 +133,12 @@ export function addTo(filter: Filter, entry: Entry, extent: Extent): void {
   if (compared !== undefined && token !== undefined) filter.toggle(token, hashOf(compared.value))
 }
 
-/** Bytes of a version up to its time: the format, and the stamp without the host id. */
+/** The format byte, plus the timestamp without its host ID. */
 const RANK = 1 + 8
-/** The same of a guarded version, which has the token of its lock and a flag before the stamp. */
+/** A fenced version also has its fencing token and a flag before the timestamp. */
 const GUARDED_RANK = RANK + 8
 
-/** What is compared of a row; undefined: nothing. */
+/** Returns the row as it is compared, or undefined if it is excluded. */
 function comparedOf({ key, value }: Entry, { upTo, floor }: Extent): Entry | undefined {
   const ahead = millisIn(value) - upTo
   if (ahead > 0 && ahead <= AHEAD_MAX) return undefined

@@ -1,9 +1,8 @@
 /**
- * The part of a replica in rounds of repair, for a store in another process. The agent answers the
- * leader of a round in place of the store. It tells the store what to promise and with which
- * replicas to compare; the store does that by itself, and reports which ones it reached. The leader
- * then finds no differences left, and has the floor raised once all replicas have compared with all
- * others.
+ * Takes part in repair rounds on behalf of an external store. The agent responds to the leader, and
+ * orders the store to raise its write barrier and compare with the other replicas. The store does
+ * that itself and reports which replicas it reached. The leader then sees no differences, and
+ * raises the purge watermark once every replica has compared with all others.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -19,8 +18,8 @@ import type { RepairPiece } from './piece.js'
 import type { Question, RepairAnswer } from './question.js'
 
 /**
- * How long a store may take to compare a piece. After that the round fails, and smaller pieces
- * follow.
+ * How long the store may take to compare a segment. After that the round fails, and is retried with
+ * smaller segments.
  */
 export const COMPARING: Millis = 120_000
 
@@ -28,50 +27,61 @@ interface Part {
   readonly epoch: number
   readonly keyspace: string
   readonly range: Range
-  /** The time to be promised, and later proved: epoch milliseconds. */
+  /** The write barrier, and later the purge watermark, in epoch milliseconds. */
   readonly upTo: Millis
 }
 
-/** What the store has to do. */
+/** An instruction for the external store. */
 export type Order =
-  /** To take no new write stamped up to `upTo`, and to compare the piece with these replicas. */
+  /**
+   * Accept no new write with a timestamp up to `upTo`, and compare the segment with these replicas.
+   */
   | ({
       readonly kind: 'promise'
       readonly round: string
       readonly replicas: readonly HostId[]
     } & Part)
   /**
-   * To raise the floor to `upTo`: all replicas hold the same, so a row that one lacks was deleted.
+   * Raise the purge watermark to `upTo`. All replicas are identical up to that time, so a missing
+   * row was deleted.
    */
   | ({ readonly kind: 'raise' } & Part)
 
 export interface StoreReplicaParts {
   readonly sight: Pick<NodeSight, 'self' | 'dc' | 'record' | 'trusted'>
-  /** The store has connected, or connected anew, with this life; 0: it is gone. */
+  /**
+   * Called with a new session ID when the store connects or reconnects, and with 0 when it
+   * disconnects.
+   */
   readonly lived: (life: number) => void
   readonly compared: () => void
-  /** The store has handed over and deleted all rows that it does not own under this epoch. */
+  /**
+   * Called when the store has handed over and deleted all rows that it does not own at this epoch.
+   */
   readonly cleaned: (epoch: number) => void
   /**
-   * Epoch milliseconds by the clock of this host: the life of a store is the time of its beginning.
+   * Returns this host's wall-clock time in epoch milliseconds. A session's ID is its start time.
    */
   readonly wall: () => Millis
   readonly after: After
 }
 
-/** Answers for the store in rounds that other nodes, or this one, lead. */
+/** Represents an external store in repair rounds, whichever node leads them. */
 export class StoreReplica {
-  /** The last epoch under which the store has deleted all rows that it does not own; 0: none. */
+  /** The last epoch for which the store has deleted all rows that it does not own; 0 if none. */
   cleaned = 0
-  /** The promises and floors of the store in its present life. */
+  /** The store's repair watermarks in its current session. */
   bounds = BoundsMap.of([])
   private readonly parts: StoreReplicaParts
-  /** Connections of the store; bounded by the listeners of the API. */
+  /** The store's connections; bounded by the API's listeners. */
   private readonly listeners = new Set<(order: Order) => void>()
-  /** Rounds whose report is awaited; bounded by the replicas, each of which leads one at a time. */
+  /**
+   * Rounds awaiting the store's report; bounded by the replicas, each of which leads one round at a
+   * time.
+   */
   private readonly waiting = new Map<string, (reached?: readonly HostId[]) => void>()
   private life = 0
-  /** Numbers the rounds, so that a late report is not taken for another one. */
+  /** Numbers the rounds, so that a late report is not attributed to another round. */
   private rounds = 0
 
   constructor(parts: StoreReplicaParts) {
@@ -82,7 +92,10 @@ export class StoreReplica {
     return this.listeners.size > 0
   }
 
-  /** The store listens for orders, until the returned function is called. */
+  /**
+   * Subscribes the store to orders.
+   * @returns a function that unsubscribes
+   */
   follow(listener: (order: Order) => void): () => void {
     this.listeners.add(listener)
     this.beginLife()
@@ -92,22 +105,25 @@ export class StoreReplica {
     }
   }
 
-  /** The store reports which replicas it reached. @returns false: the round is over already */
+  /**
+   * Handles the store's report of which replicas it reached.
+   * @returns false if the round has already ended
+   */
   compared(round: string, reached: readonly HostId[]): boolean {
     const tell = this.waiting.get(round)
     tell?.(reached)
     return tell !== undefined
   }
 
-  /** The store reports that it has deleted all rows that it does not own under this epoch. */
+  /** Handles the store's report that it has deleted all rows that it does not own at this epoch. */
   clean(epoch: number): void {
     this.cleaned = epoch
     this.parts.cleaned(epoch)
   }
 
   /**
-   * Whether the store has all acknowledged writes: since it connected it has compared each of these
-   * pieces with enough replicas.
+   * Whether the store has all acknowledged writes, because it has compared each of these segments
+   * with enough replicas since it connected.
    */
   isCurrent(pieces: readonly RepairPiece[]): boolean {
     return pieces.every(({ keyspace, range }) =>
@@ -116,9 +132,9 @@ export class StoreReplica {
   }
 
   /**
-   * Answers the leader of a round.
+   * Handles a request from a round's leader.
    *
-   * @param then takes the answer; undefined: the store takes no part
+   * @param then called with the response, or with undefined if the store is not taking part
    */
   answer(question: Question, then: (said?: RepairAnswer) => void): void {
     const { life } = this
@@ -136,19 +152,26 @@ export class StoreReplica {
       if (reached === undefined || !this.takesPart(question, life)) return then()
       if (isEnough(reached)) this.bind(part, { promise: upTo })
       this.parts.compared()
-      // Without having reached all replicas the store gives no answer, so the floor cannot rise.
+      // Unless the store reached all replicas, send no response, so that the purge watermark cannot
+      // advance.
       const isWhole = replicas.every((hostId) => reached.includes(hostId))
       then(isWhole ? { kind: 'sketches', life, sketches: [] } : undefined)
     })
   }
 
-  /** Whether the store may answer in a round, in the life in which the round has reached it. */
+  /**
+   * Whether the store may respond in a round. It must still be in the session in which the request
+   * arrived.
+   */
   private takesPart(question: Question, life: number): boolean {
     if (!this.isThere || this.life !== life) return false
     return objectionToRound(question, this.parts.sight, life) === undefined
   }
 
-  /** The other replicas, and whether some of them have every write that a majority acknowledged. */
+  /**
+   * Returns the other replicas, and a test for whether a subset of them has every write
+   * acknowledged by a majority.
+   */
   private othersOf({ keyspace, range }: Part) {
     const { self, dc, record } = this.parts.sight
     const places = record && placesOf(record, { keyspace, token: range.right })
@@ -159,16 +182,18 @@ export class StoreReplica {
     const isEnough = (reached: readonly HostId[]): boolean =>
       needs.every(({ count, from }) => {
         const there = from.filter((hostId) => reached.includes(hostId))
-        // One replica fewer than after the loss of a disk, because the store still has what it has acknowledged itself.
+        // One replica fewer than after a disk loss, because the store still has the writes that it
+        // acknowledged itself.
         return there.length >= Math.min(Math.max(1, count - 1), from.length)
       })
     return { replicas, isEnough }
   }
 
   /**
-   * Has the store compare a piece.
+   * Orders the store to compare a segment.
    *
-   * @param then takes the replicas that the store reached; undefined: it did not report in time
+   * @param then called with the replicas that the store reached, or with undefined if it did not
+   *   report in time
    */
   private compare(
     part: Part,
@@ -194,7 +219,10 @@ export class StoreReplica {
     for (const listener of this.listeners) listener(order)
   }
 
-  /** A store that connects anew may have forgotten its promises, so all rounds under way end. */
+  /**
+   * A store that reconnects may have lost its write barriers, so all rounds in progress are
+   * aborted.
+   */
   private beginLife(): void {
     this.life = Math.max(this.life + 1, this.parts.wall())
     this.bounds = BoundsMap.of([])

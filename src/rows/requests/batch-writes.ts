@@ -1,10 +1,13 @@
 /**
- * Writes of many rows, such as an import: each replica gets its rows with one question, and stores them in one
- * batch. One more question before says how late the stamps of these replicas are, so that the rows win over what was
- * written before; below level 4 they go without. A row counts only if all of its replicas have taken it, which satisfies
- * every level that it has enough replicas for. Whatever else becomes of a row (a replica is away, a range moves, a lock guards it) is left to the way that single rows go: the caller
- * writes it again there. Where a replica may have taken the row, it keeps its stamp: with a later one it would undo
- * what other clients have written since they read it.
+ * Bulk writes, such as imports. Each replica receives its rows in one request and stores them in
+ * one batch. From feature level 4, a preceding request reads the replicas' latest timestamps, so
+ * that the rows supersede earlier writes.
+ *
+ * A row succeeds only if all of its replicas accept it, which satisfies every consistency level
+ * that it has enough replicas for. In any other case (a replica is down, the range is moving, the
+ * row is fenced) the caller retries it as a single write. If a replica may have stored the row, the
+ * retry keeps its timestamp: a later one would undo what other clients have written since reading
+ * it.
  */
 import type { Level } from '../../base/level.js'
 import type { Moment } from '../hybrid-clock.js'
@@ -33,7 +36,10 @@ import type { Batch } from './request.js'
 
 export const BATCH = 'kv/batch'
 
-/** Bytes of keys and values in one question, which has at most PIECE_BYTES; a longer row goes alone. */
+/**
+ * Limits the keys and values in one request, which must fit in an RPC message. A larger row is sent
+ * alone.
+ */
 const QUESTION_BYTES = 512 * 1024
 
 export interface BatchParts {
@@ -45,19 +51,19 @@ export interface BatchParts {
     DataPlane<never>,
     'keyOf' | 'stamped' | 'serves' | 'saw' | 'moment' | 'knowsMoments'
   >
-  /** Learns how late the stamps of a row's replicas are; undefined: too few of them say so. */
+  /** Reads the latest timestamp from a row's replicas. Returns undefined if too few respond. */
   readonly look: (key: Uint8Array, level: Level, patience: Millis) => Promise<Moment | undefined>
-  /** Told that a replica has taken writes. */
+  /** Called when a replica has accepted writes. */
   readonly took: (hostId: HostId) => void
 }
 
-/** A row on its way, with its place among those that the client gave. */
+/** A row to send, with its index in the client's request. */
 interface Sent {
   readonly place: number
   readonly entry: Entry
 }
 
-/** A row that replicas may have. */
+/** A row that some replicas may have stored. */
 export interface Tried {
   readonly entry: Entry
   /** Whether all replicas have it. */
@@ -72,12 +78,16 @@ export class BatchWrites {
     this.parts = parts
   }
 
-  /** @returns what became of each row; undefined: no replica has it */
+  /**
+   * Writes the rows that qualify for batching.
+   * @returns the outcome for each row; undefined if no replica has stored it
+   */
   async write(puts: readonly Put[], patience: Millis): Promise<readonly (Tried | undefined)[]> {
     const { record } = this.parts.sight
     const tried = puts.map((): Tried | undefined => undefined)
     if (record === undefined || !hasFeature(record.features, 'batchWrites')) return tried
-    // Stores of their own do not say how late their stamps are, so each row is looked at before.
+    // External stores do not report their latest timestamp, so each row needs its own read before
+    // the write.
     if (hasFeature(record.features, 'timestampReads') && !this.parts.plane.knowsMoments)
       return tried
     const until = this.parts.time.now() + patience
@@ -89,7 +99,10 @@ export class BatchWrites {
     return tried
   }
 
-  /** The rows of a group as replicas store them; none where their stamps would not be late enough for sure. */
+  /**
+   * Timestamps and encodes a group's rows. Returns none if their timestamps cannot be guaranteed to
+   * supersede earlier writes.
+   */
   private async stamped(
     { wishes }: Group,
     record: RingRecord,
@@ -100,7 +113,7 @@ export class BatchWrites {
     if (first === undefined) return []
     if (plane.knowsMoments) {
       const latest = await look(first.key, first.put.level, patience)
-      // Under another record those who said so may be the replicas of the first row alone.
+      // If the ring record changed, the replicas that responded may cover only the first row.
       if (sight.record !== record) return []
       if (latest === undefined || !plane.saw(latest, time.now())) return []
     }
@@ -119,10 +132,12 @@ export class BatchWrites {
     return batchReplyBytes({ moment: this.parts.plane.moment, refused })
   }
 
-  /** The rows by their replicas. Those are left out that one question to each of these would not settle. */
+  /**
+   * Groups the rows by replica set. Omits rows that one request to each replica cannot complete.
+   */
   private grouped(puts: readonly Put[], record: RingRecord): readonly Group[] {
     const { plane, sight } = this.parts
-    /** By level and replicas; null where one of these is away, or they are too few. */
+    /** Keyed by consistency level and replicas; null if a replica is down or there are too few. */
     const groups = new Map<string, Group | null>()
     puts.forEach((put, place) => {
       const key = plane.keyOf(put)
@@ -141,7 +156,10 @@ export class BatchWrites {
     return [...groups.values()].filter((group) => group !== null)
   }
 
-  /** @param tried is given the rows that replicas may have, each at its place */
+  /**
+   * Sends the rows to all replicas, in requests of bounded size.
+   * @param tried receives, by index, the rows that some replica may have stored
+   */
   private async send(
     replicas: readonly HostId[],
     rows: readonly Sent[],
@@ -167,7 +185,10 @@ export class BatchWrites {
     }
   }
 
-  /** @returns the places of rows that the replica has not taken; undefined where it gives no answer */
+  /**
+   * Sends a batch to one replica.
+   * @returns the indexes of the rejected rows, or undefined if the replica does not respond
+   */
   private async ask(batch: Batch, timeout: Millis): Promise<ReadonlySet<number> | undefined> {
     const { sight, rpc, plane, time, took } = this.parts
     const { to, entries } = batch
@@ -183,10 +204,11 @@ export class BatchWrites {
   }
 
   /**
-   * Takes rows as a replica. The fence is asked before and after, as for a single row.
+   * Applies a batch as a replica. The epoch fence is checked before and after the write, because
+   * the ring may change while the write is in flight.
    *
-   * @returns the places of those that are not taken; undefined where rows do not count though the store may have them:
-   *   clients may have read these, so they must keep their stamps
+   * @returns the indexes of the rejected rows, or undefined if the outcome is unknown. In that case
+   *   the rows may be stored and already read, so a retry must reuse their timestamps
    */
   private async take({ epoch, by, to, entries }: Batch): Promise<ReadonlySet<number> | undefined> {
     const { versions, plane, time, sight } = this.parts
@@ -194,15 +216,15 @@ export class BatchWrites {
     const isServed = (each: Entry): boolean =>
       plane.serves({ epoch, by, to, ask: { kind: 'write', entry: each } })
     if (!entries.every(isServed)) return new Set(entries.keys())
-    // The coordinator's clock has stamped them one after the other.
+    // The coordinator assigns timestamps in order, so the last one is the highest.
     const last = entries.at(-1)
     const stamp = last && stampIn(last.value)
     if (stamp !== undefined) plane.saw(stamp, time.now())
-    // A row that cannot be read fails the batch before anything is written.
+    // A corrupt row aborts the batch before any write. No results means that all rows are rejected.
     const taken = await versions
       .putAll(entries)
       .catch((error: unknown) => (error instanceof DamagedRow ? [] : undefined))
-    // Under the same record the fence says the same.
+    // The fence needs rechecking only if the ring record has changed.
     if (taken === undefined || (sight.record !== record && !entries.every(isServed)))
       return undefined
     const refused = new Set<number>()

@@ -1,8 +1,9 @@
 /**
- * How many replicas must answer an operation, and which ones count: Cassandra's consistency levels, and
- * the count of the answers. The levels go by the replicas that a row really has, which are fewer than its
- * replication factor in a small cluster. Two majorities of one set always share a replica, which is why a
- * QUORUM read sees every QUORUM write; barriers of movements wait for majorities for the same reason.
+ * Cassandra's consistency levels: how many replicas must respond to an operation, which ones count,
+ * and a tally of the responses. Levels are based on a row's actual replicas, which in a small
+ * cluster are fewer than the replication factor. Two majorities of a set always intersect, so a
+ * QUORUM read sees every QUORUM write. The barriers of range movements wait for majorities for the
+ * same reason.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
@@ -11,13 +12,19 @@ import type { Copies } from '../../cluster/plan/places.js'
 import { majority } from '../../cluster/record/record.js'
 import type { Level } from '../../base/level.js'
 
-/** `count` answers from among the replicas `from`; a need for more than there are cannot be met. */
+/**
+ * Requires `count` acknowledgements from the replicas in `from`. It cannot be met if `count`
+ * exceeds their number.
+ */
 export interface Need {
   readonly count: number
   readonly from: readonly HostId[]
 }
 
-/** How many answers a level needs, and from which replicas. @param dc that of the coordinator */
+/**
+ * Returns how many acknowledgements a consistency level needs, and from which replicas.
+ * @param dc the coordinator's datacenter
+ */
 export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
   const all = idsOf(copies.members)
   switch (level) {
@@ -30,30 +37,36 @@ export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
     case 'QUORUM':
       return [majorityOf(all)]
     case 'LOCAL_QUORUM':
-      // SimpleStrategy knows no datacenters: everything is local, as in Cassandra.
+      // SimpleStrategy ignores datacenters, so all replicas count as local, as in Cassandra.
       return [majorityOf(copies.replication.kind === 'simple' ? all : within(copies, dc))]
     case 'EACH_QUORUM':
       return placesOf(copies).map((place) => majorityOf(within(copies, place)))
   }
 }
 
-/** Adds the need for a majority of all replicas, unless `needs` already count among all of them. */
+/**
+ * Also requires a majority of all replicas, unless a requirement in `needs` already ranges over all
+ * of them.
+ */
 export function addGlobalQuorum(needs: Need[], { members }: Copies): Need[] {
   const isGlobal = needs.some(({ from }) => from.length === members.length)
   return isGlobal ? needs : [...needs, majorityOf(idsOf(members))]
 }
 
-/** Whether a write that all replicas of a row have taken reaches the level: not where it has too few, or none. */
+/**
+ * Whether a write accepted by all of a row's replicas meets the level. It does not if the row has
+ * too few replicas.
+ */
 export function isMetByAll(level: Level, copies: Copies, dc: string): boolean {
   return needsOf(level, copies, dc).every(({ count, from }) => count > 0 && from.length >= count)
 }
 
 /**
- * While a range moves: how many replicas of the set that is not read from now must hold the version
- * that a read returns, since a later read may go to that set alone. At ONE the next reader is
- * promised nothing. At ALL a majority is enough here, for a node that has only begun to copy must
- * not hold up reads. Needs are cut to the size of their set: where the set is too small for the
- * level, no later read of that level can succeed there either.
+ * For a read during a range movement: how many replicas of the set that is not being read must hold
+ * the returned version, since a later read may use only that set. ONE guarantees nothing to later
+ * reads. For ALL a majority suffices, so that a node that has only just begun streaming does not
+ * block reads. Requirements are capped at the size of their set: if it is too small for the level,
+ * no later read at that level can succeed there either.
  */
 export function lastingNeedsOf(level: Level, copies: Copies, dc: string): Need[] {
   if (level === 'ONE') return []
@@ -63,13 +76,13 @@ export function lastingNeedsOf(level: Level, copies: Copies, dc: string): Need[]
 }
 
 /**
- * How many other replicas must return a row so that a replica whose disk has lost it regains every
- * write that a majority acknowledged. The lost copy may have been part of that majority, so of n
- * replicas n - majority + 1 others are needed. This counts among all replicas, for QUORUM, and
- * among those in the datacenter of the replica, for LOCAL_QUORUM.
+ * How many other replicas must return a row so that a replica that lost it regains every write
+ * acknowledged by a majority. The lost replica may have been part of that majority, so n - majority
+ * + 1 of the others are needed. This applies among all replicas, for QUORUM, and among those in the
+ * replica's datacenter, for LOCAL_QUORUM.
  *
- * @param self the replica that has lost the row
- * @param dc that of the replica; undefined: writes at LOCAL_QUORUM do not count
+ * @param self the replica that lost the row
+ * @param dc that replica's datacenter; undefined to disregard writes at LOCAL_QUORUM
  */
 export function needsToMend(copies: Copies, self: HostId, dc: string | undefined): Need[] {
   const sets = copies.replication.kind === 'simple' || dc === undefined ? [] : [within(copies, dc)]
@@ -87,7 +100,8 @@ function majorityOf(from: readonly HostId[]): Need {
 
 function placesOf({ members, replication }: Copies): string[] {
   const places = new Set(members.map((member) => placeOf(member, replication).dc))
-  // Without replicas there must be a need that cannot be met: no need at all would count as met.
+  // Without replicas, produce an unsatisfiable requirement, because an empty list would count as
+  // met.
   return places.size === 0 ? [''] : [...places].sort()
 }
 
@@ -99,23 +113,23 @@ function idsOf(members: readonly Member[]): HostId[] {
   return members.map(({ id }) => id)
 }
 
-/** A need that was not met when the operation failed. */
+/** A requirement that was not met when the operation failed. */
 export interface Shortfall {
   readonly needed: number
   readonly got: number
   /** Replicas of the set that did not accept. */
   readonly missing: readonly HostId[]
-  /** Those among `missing` that refused or are down; the others have not answered. */
+  /** The subset of `missing` that rejected the request or is down. The rest have not responded. */
   readonly refused: readonly HostId[]
 }
 
-/** Counts the answers of replicas against the needs of a level. */
+/** Counts replica responses against the requirements of a consistency level. */
 export class Tally {
-  /** Bounded by the replicas of one key, old and new, as the next two. */
+  /** Bounded by the old and new replicas of one key. */
   private readonly needs: readonly Need[]
-  /** Replicas that accepted; bounded likewise. */
+  /** Bounded by the replicas of one key. */
   private readonly yes = new Set<HostId>()
-  /** Replicas that refused or are down; bounded likewise. */
+  /** Replicas that rejected the request or are down; bounded by the replicas of one key. */
   private readonly no = new Set<HostId>()
 
   constructor(needs: readonly Need[]) {
@@ -127,22 +141,28 @@ export class Tally {
     this.no.delete(hostId)
   }
 
-  /** The replica refuses, or cannot answer; an earlier or later acceptance outweighs that. */
+  /**
+   * Records that a replica rejected the request or cannot respond. An earlier or later acceptance
+   * takes precedence.
+   */
   refuse(hostId: HostId): void {
     if (!this.yes.has(hostId)) this.no.add(hostId)
   }
 
-  /** Nobody waits for those any more that have not answered. */
+  /** Stops waiting, and counts all replicas that have not responded as failed. */
   refuseRest(): void {
     for (const { from } of this.needs) for (const hostId of from) this.refuse(hostId)
   }
 
-  /** Replicas that refused or are down, in order of host id. */
+  /** Replicas that rejected the request or are down, sorted by host ID. */
   get refused(): readonly HostId[] {
     return [...this.no].sort()
   }
 
-  /** Whether every need is met, each by itself: while a range moves, in the old and the new set. */
+  /**
+   * Whether every requirement is met. During a range movement, that includes both the old and the
+   * new replica set.
+   */
   get met(): boolean {
     return this.needs.every((need) => this.meets(need))
   }
@@ -151,7 +171,7 @@ export class Tally {
     return this.among(from, this.yes) >= count
   }
 
-  /** Whether some need cannot be met any more. */
+  /** Whether some requirement can no longer be met. */
   get hopeless(): boolean {
     return this.needs.some(({ count, from }) => from.length - this.among(from, this.no) < count)
   }

@@ -1,18 +1,19 @@
 /**
- * One read or write, coordinated as a state machine: the coordinator asks the replicas that the
- * ring record names, counts their answers, and begins anew under a newer record, all within one
- * deadline. Any node can coordinate, also one that is no replica of the key. Before the operation
- * ends, the coordinator looks at the record once more: if other replicas own the row by then, the
- * answers do not count.
+ * Coordinates one read or write, as a state machine. The coordinator sends requests to the replicas
+ * in the ring record, counts their responses, and retries under a newer record, all within one
+ * deadline. Any node can coordinate, whether or not it is a replica of the key. Before finishing,
+ * the coordinator checks the record again: if the row's replicas have changed, the responses do not
+ * count.
  *
- * Each attempt is made under one record, and knows which replicas it asks and when their answers are enough.
- * There are five kinds:
+ * Each attempt runs under one record, and decides which replicas to contact and when their
+ * responses suffice:
  *
- * - `lookAttempt` learns how late a majority's stamps are, or what version of the row it has, before a write is stamped.
+ * - `lookAttempt` reads the replicas' latest timestamp or their version of the row before a write,
+ *   or presents a fencing token to them.
  * - `writeAttempt` sends a version to all replicas.
- * - `bidAttempt` shows the fencing token of a lock to all replicas, before the holder reads or writes the row.
- * - `ReadAttempt` asks as many replicas as the level needs, and repairs those that have an older version.
- * - `MendAttempt` reads a row from the other replicas that the disk of this node has damaged.
+ * - `ReadAttempt` reads from as many replicas as the consistency level needs, and repairs outdated
+ *   ones.
+ * - `MendAttempt` reads a row that is corrupt on this node from the other replicas.
  */
 import { assert } from '../../base/assert.js'
 import type { Level } from '../../base/level.js'
@@ -52,73 +53,94 @@ import { compareVersions, endOf, type Guard } from '../version.js'
 import { isSameWrite, joined } from '../store/guard.js'
 import { later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
 
-/** What is to be read or written, and at which consistency level. */
+/** A command for the replicas of a row, with its consistency level. */
 export interface Operation {
   readonly level: Level
   /** With LOCAL_QUORUM: a majority of all replicas must respond too. */
   readonly alsoGlobal?: true
   readonly ask: Ask
-  /** For a read: this node's copy is damaged, and the others are to say what the row was. */
+  /** For a read: the local row is corrupt, and is to be restored from the other replicas. */
   readonly mends?: boolean
-  /** With `mends`: only writes count that a majority of all replicas has taken, as every write with a token. */
+  /**
+   * With `mends`: consider only writes acknowledged by a global majority, which includes all fenced
+   * writes.
+   */
   readonly ofMajority?: true
-  /** For a read: a replica that missed a write of the row, and must hold the newest version in the end. */
+  /**
+   * For a read that replays a hint: the replica that missed a write, and must end up with the
+   * newest version.
+   */
   readonly fills?: HostId
   /**
-   * For a read or a bid before a write: the version is not shown to anybody, so the replicas need not have the same in the
-   * end, and a damaged copy counts as an answer.
+   * For a read or token presentation before a write. The result is not returned to a client, so no
+   * read repair is needed, and a corrupt replica counts as having responded.
    */
   readonly looks?: true
 }
 
-/** The ring as a coordinator needs it; read anew at each step. */
+/** The coordinator's view of the ring, which it rereads at every step. */
 export interface RingReader {
   readonly self: HostId
   readonly dc: string
   /** undefined before the node belongs to a cluster. */
   readonly record: RingRecord | undefined
-  /** The replicas of a row, where they come from elsewhere than the record. */
+  /** Overrides how a row's replicas are derived from the ring record. */
   placesOf?(place: RowPlace): Places | undefined
   isPresent(hostId: HostId): boolean
-  /** Whether a replica may lack writes, so that reads ask it last. Absent: none does. */
+  /**
+   * Whether a replica may be missing writes, so that reads contact it last. If absent, no replica
+   * is behind.
+   */
   isBehind?(hostId: HostId): boolean
 }
 
 /** Why a read or a write failed. */
 export type Trouble =
-  /** Too few replicas are up for the level, so none was asked. */
+  /** Too few replicas are up for the consistency level, so no request was sent. */
   | 'unavailable'
-  /** Too many replicas refused, or could not be reached. */
+  /** Too many replicas rejected the request or were unreachable. */
   | 'refused'
   | 'timeout'
-  /** A write that is repeated so late that nobody can say whether it was done, and deleted since. */
+  /**
+   * A write was retried so late that it may have been applied and then deleted, with the tombstone
+   * already purged.
+   */
   | 'forgotten'
-  /** So many copies of the row are damaged that it cannot be recovered. */
+  /** The row is corrupt on so many replicas that it cannot be recovered. */
   | 'lost'
-  /** The record holds no such keyspace, or the node has no record yet. */
+  /** The keyspace does not exist, or the node has no ring record yet. */
   | 'no keyspace'
   /**
-   * A lock guards the row, and the client showed no token, a lower one, or that of another lock.
+   * A lock guards the row, and the client presented no fencing token, a lower one, or another
+   * lock's.
    */
   | 'guarded'
-  /** The feature level of the cluster is too low for locks that guard rows. */
+  /** The cluster's feature level is too low for row fencing. */
   | 'level'
 
-/** A read or a write that did not reach its level, and why. */
+/** A read or write that did not meet its consistency level. */
 export interface Failure {
   readonly kind: 'failed'
   readonly trouble: Trouble
-  /** Of the record under which the last attempt was made; 0 without one. */
+  /** The epoch of the last attempt's ring record; 0 if there was none. */
   readonly epoch: number
-  /** For each set of replicas that fell short: how many answers it lacked, and whose. */
+  /**
+   * For each replica set with too few acknowledgements: how many were needed, and which replicas
+   * did not send one.
+   */
   readonly short: readonly Shortfall[]
-  /** Why replicas refused, one sentence for each at most, after its host id. */
+  /**
+   * The replicas' reasons for rejecting the request, at most one each, prefixed with the host ID.
+   */
   readonly said: readonly string[]
-  /** The lock that guards the row, where a replica refused the client for it. */
+  /** The lock that guards the row, if a replica rejected the client because of it. */
   readonly guard?: Guard
-  /** Replicas have promised to take no new write stamped at or before this time (epoch ms). */
+  /**
+   * The write barrier that rejected the write: replicas accept no new write up to this time (epoch
+   * ms).
+   */
   readonly late?: Millis
-  /** Some replica may have taken the write, though not as many as the level needs. */
+  /** Some replicas may have stored the write, though fewer than the level requires. */
   readonly doubt?: true
   /**
    * Why the request needed replicas beyond its consistency level: it presented the first fencing
@@ -127,7 +149,7 @@ export interface Failure {
   readonly escalation?: 'first-token' | 'fenced-row'
 }
 
-/** How a read or a write ended. */
+/** The result of a read or write. */
 export type Outcome = (Success & Reached) | Failure
 
 interface Reached {
@@ -139,7 +161,9 @@ interface Reached {
 export type CoordinatorEffect =
   | {
       readonly kind: 'call'
-      /** To be handed back with the answer: answers to earlier attempts do not count. */
+      /**
+       * Must be passed back with the response, because responses to earlier attempts are ignored.
+       */
       readonly attempt: number
       readonly request: Request
     }
@@ -147,9 +171,9 @@ export type CoordinatorEffect =
   | { readonly kind: 'done'; readonly outcome: Outcome }
 
 /**
- * How long a read waits for the replicas that it asked first before it asks the others too
- * (speculative retry), and a client that a lock has refused for those that may not know the lock: longer than a replica in
- * good health takes, short beside a client's patience.
+ * How long a read waits for its first replicas before contacting the rest (speculative retry). Also
+ * how long a request rejected by a row fence waits for the remaining replicas. Longer than a
+ * healthy replica takes, but short compared with a client's timeout.
  */
 const HEDGE_AFTER: Millis = 50
 
@@ -157,7 +181,7 @@ interface Current {
   readonly attempt: Attempt
   readonly places: Places
   readonly epoch: number
-  /** When it stops waiting for slow replicas alone. */
+  /** When the attempt stops waiting for slow replicas. */
   readonly hedgeAt: Millis
 }
 
@@ -166,22 +190,31 @@ export class Coordinator {
   private readonly ring: RingReader
   private readonly until: Millis
   private current: Current | undefined
-  /** How many attempts have begun; the number of the current one. */
+  /** The number of attempts started, which also identifies the current one. */
   private attempts = 0
-  /** The highest epoch that a replica refused a request with: the next attempt waits for it. */
+  /**
+   * The highest epoch reported in a stale-ring rejection. The next attempt waits until this node
+   * has reached it.
+   */
   private goal = 0
   private over = false
-  /** Why each replica refused last; bounded by the replicas asked. */
+  /** Each replica's last reason for rejection; bounded by the replicas contacted. */
   private readonly said = new Map<HostId, string>()
   private guard: Guard | undefined
-  /** When this attempt ends without the replicas that are slow, because a lock has refused it at another one. */
+  /**
+   * After a rejection by a row fence, the time at which the attempt stops waiting for the remaining
+   * replicas.
+   */
   private refusedAt: Millis = NEVER
   private late: Millis | undefined
-  /** How many replicas were sent the write, and have not said that they did not take it. */
+  /**
+   * The number of replicas that were sent the write and have not confirmed that they did not store
+   * it.
+   */
   private doubts = 0
-  /** How many of these have not answered yet. */
+  /** The number of replicas that were sent the write and have not responded yet. */
   private unheard = 0
-  /** Bounded by what one step causes. */
+  /** Bounded by the effects of one step. */
   private effects: CoordinatorEffect[] = []
 
   constructor(operation: Operation, ring: RingReader, until: Millis) {
@@ -201,7 +234,10 @@ export class Coordinator {
     return this.drain()
   }
 
-  /** @param answer undefined: the request did not reach the replica, or the connection broke before the answer */
+  /**
+   * Handles a replica's response.
+   * @param answer undefined if the replica was unreachable or the connection broke
+   */
   answered(
     by: HostId,
     attempt: number,
@@ -221,7 +257,7 @@ export class Coordinator {
     return this.settle(now)
   }
 
-  /** A new record is here, or time has passed. */
+  /** Advances the operation after a ring change or when a timer is due. */
   work(now: Millis): readonly CoordinatorEffect[] {
     const { current } = this
     if (this.over) return []
@@ -238,7 +274,7 @@ export class Coordinator {
     return this.settle(now)
   }
 
-  /** Ends the operation, begins another attempt, or goes on waiting. */
+  /** Finishes the operation, starts another attempt, or keeps waiting. */
   private settle(now: Millis): readonly CoordinatorEffect[] {
     const { current, ring } = this
     if (current === undefined) return this.drain()
@@ -252,12 +288,15 @@ export class Coordinator {
     return this.drain()
   }
 
-  /** Whether the write may get a later stamp once all replicas have said that none of them has taken it. */
+  /**
+   * Whether to wait for the pending replicas, because the write can be retried with a later
+   * timestamp if none of them stores it.
+   */
   private get mayGoOn(): boolean {
     return this.late !== undefined && this.unheard > 0 && this.doubts === this.unheard
   }
 
-  /** Whether the record still names the replicas of this attempt. */
+  /** Whether the current ring record still gives the row the same replicas as this attempt. */
   private stands({ places, epoch }: Current): boolean {
     const { record } = this.ring
     return record?.epoch === epoch || samePlaces(places, this.placesNow())
@@ -316,8 +355,8 @@ export class Coordinator {
         ...filling(fills, others),
       ],
     }
-    // A replica that keeps the range counts among the old and the new ones: with these asked first,
-    // the read seldom has to give its version to others.
+    // A replica that keeps the range counts towards both the old and the new set. Reading those
+    // first means that the read rarely has to push its version to other replicas.
     const stay = reads.members.filter(({ id }) => others.every((copies) => keeps(copies, id)))
     const go = reads.members.filter((member) => !stay.includes(member))
     const near = nearFirst([...stay, ...go], dc)
@@ -327,8 +366,8 @@ export class Coordinator {
   }
 
   /**
-   * To fill a replica, it and every other replica that is up have to answer: a write at ONE may be on
-   * a single one, which a quorum could leave out.
+   * Hint replay needs a response from the hinted replica and from every live replica, because a
+   * write at ONE may exist on a single replica that a quorum could miss.
    */
   private holdersOf({ members }: Copies): Need[] {
     const { fills } = this.operation
@@ -380,7 +419,9 @@ export class Coordinator {
     this.end({ kind: 'failed', trouble, epoch, short, said, ...more })
   }
 
-  /** Keeps the highest of the tokens that refused the client: it wins in the end. */
+  /**
+   * Records a rejection by a row fence, keeping the highest token because that one eventually wins.
+   */
   private refusedBy(guard: Guard, hedgeAt: Millis): void {
     this.refusedAt = hedgeAt
     if (this.guard === undefined || guard.token > this.guard.token) this.guard = guard
@@ -405,25 +446,24 @@ export function findPlaces(ring: RingReader, key: Uint8Array): Places | undefine
   return ring.placesOf ? ring.placesOf(place) : placesOf(ring.record, place)
 }
 
-/** The answers of a replica that has not taken the write. */
+/** Responses that prove that the replica did not store the write. */
 const NOT_TAKEN: ReadonlySet<Answer['kind']> = new Set(['late', 'guarded', 'open'])
 
 /**
- * A request as builds of feature level 1 know it: they do not tell repairs from writes of clients.
- * They need not, for as long as they may be members no lock guards a row.
+ * Converts a command for agents at feature level 1, which do not distinguish repairs from client
+ * writes. They need not, because no row is fenced at that level.
  */
 function asReleased(ask: Ask): Ask {
   const isRepair = ask.kind === 'write' && ask.repairs === true
   return isRepair ? { kind: 'write', entry: ask.entry } : ask
 }
 
-/** The need that a replica which missed a write holds the version, as far as it keeps the row. */
+/** Requires a hinted replica to hold the version, if it belongs to one of these replica sets. */
 function filling(hostId: HostId | undefined, sets: readonly Copies[]): Need[] {
   const isKeeper = hostId !== undefined && sets.some((copies) => keeps(copies, hostId))
   return isKeeper ? [{ count: 1, from: [hostId] }] : []
 }
 
-/** The members of all sets, each once. */
 function everybodyIn(sets: readonly Copies[]): readonly Member[] {
   const [first, ...others] = sets
   if (first !== undefined && others.length === 0) return first.members
@@ -445,7 +485,7 @@ function firstThose(
   return [...members.filter(isFirst), ...members.filter((member) => !isFirst(member))]
 }
 
-// ---- The attempts ----
+// ---- Attempts ----
 
 interface ReplicaRequest {
   readonly to: HostId
@@ -456,43 +496,58 @@ interface Replicas {
   /** All replicas of the row, in the order in which a read prefers them. */
   readonly order: readonly HostId[]
   isPresent(hostId: HostId): boolean
-  /** When a read stops waiting for slow replicas alone (monotonic time). */
+  /** When a read stops waiting for slow replicas and contacts the rest (monotonic time). */
   readonly hedgeAt: Millis
 }
 
-/** What an operation returns that has reached its level. */
+/** The result of an operation that met its consistency level. */
 type Success =
   | {
       readonly kind: 'written'
-      /** Replicas that are down or refused. The write may still reach those that have not answered yet. */
+      /**
+       * Replicas that are down or rejected the write. Those that have not responded yet may still
+       * receive it.
+       */
       readonly missed: readonly HostId[]
-      /** The version that the replicas took; its guard is the one that the row had. */
+      /** The encoded version that the replicas stored, including the row's fence. */
       readonly version: Uint8Array
     }
-  /** The replicas know the token that the write shows, but its lock did not guard the row everywhere: it is to be sent anew. */
+  /**
+   * The replicas recorded the write's fencing token, but its lock did not yet guard the row on all
+   * of them. The write must be sent again.
+   */
   | { readonly kind: 'open' }
   | {
       readonly kind: 'row'
       readonly value: Uint8Array | null
       readonly repaired: readonly HostId[]
-      /** Of a look: a damaged copy has counted among the answers, so the row may have had a newer version. */
+      /**
+       * For a pre-write read: a corrupt replica was counted, so the row may have had a newer
+       * version.
+       */
       readonly isDamaged?: true
     }
-  /** No stamp that was acknowledged or read before the operation began is later. */
+  /** At least as late as every timestamp acknowledged or read before the operation began. */
   | { readonly kind: 'moment'; readonly latest: Moment }
 
 interface Attempt {
-  /** The replicas that accepted and refused so far. The attempt succeeds once its needs are met. */
+  /** The responses so far. The attempt succeeds once the tally's requirements are met. */
   readonly tally: Tally
-  /** When `hedge` is to be called; NEVER if the attempt has nobody left to ask. */
+  /** When to call `hedge`; `NEVER` if no replicas are left to contact. */
   readonly wakeAt: Millis
   begin(): readonly ReplicaRequest[]
-  /** @param answer undefined: the replica gives none */
+  /**
+   * Handles a response, and returns any follow-up requests.
+   * @param answer undefined if the replica did not respond
+   */
   heard(by: HostId, answer: Answer | undefined): readonly ReplicaRequest[]
-  /** The replicas that were asked first are slow: the attempt continues without them. */
+  /**
+   * Called when the replicas contacted first are slow, so that the attempt can proceed without
+   * them.
+   */
   hedge?(): readonly ReplicaRequest[]
   success(): Success
-  /** Whether the row cannot be recovered, because too many copies are damaged. */
+  /** Whether the row is corrupt on too many replicas to be recovered. */
   readonly isLost?: boolean
 }
 
@@ -500,7 +555,7 @@ type WriteAsk = Extract<Ask, { kind: 'write' }>
 type LookAsk = Exclude<Ask, { kind: 'write' }>
 type ReadAsk = Extract<Ask, { kind: 'read' }>
 
-/** Sends a write to all replicas, and counts those that have it on their disk. */
+/** Sends a write to all replicas, and counts those that have stored it durably. */
 function writeAttempt(ask: WriteAsk, needs: readonly Need[], audience: Replicas): Attempt {
   const tally = new Tally(needs)
   let isOpen = false
@@ -522,8 +577,9 @@ function writeAttempt(ask: WriteAsk, needs: readonly Need[], audience: Replicas)
 }
 
 /**
- * Asks all replicas, and joins what they say. Once as many as the level needs have answered, that includes every write that
- * was acknowledged. If the question shows the token of a lock, lower ones are refused for good from then on.
+ * Queries all replicas and merges their responses. Once the consistency level is met, the result
+ * reflects every acknowledged write. If the query presents a fencing token, the replicas reject
+ * lower tokens from then on.
  */
 function lookAttempt(
   ask: LookAsk,
@@ -543,7 +599,8 @@ function lookAttempt(
       if (answer?.kind === 'moment') latest = later(latest, answer.latest)
       if (answer?.kind === 'row' && answer.value !== null)
         newest = newest === null ? answer.value : joined(newest, answer.value)
-      // Over a damaged row the replica takes only what comes after all that it can have been.
+      // Counting a corrupt replica is safe: it accepts only writes later than any version that the
+      // corrupt row could have had.
       const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED && countsDamaged
       hasDamaged ||= isDamaged
       const isTold = isDamaged || answer?.kind === 'row' || answer?.kind === 'moment'
@@ -558,7 +615,10 @@ function lookAttempt(
   }
 }
 
-/** Asks all replicas that are up. @param absent is told of each that is down */
+/**
+ * Creates a request for each live replica.
+ * @param absent called for each replica that is down
+ */
 function askPresent(
   ask: Ask,
   audience: Replicas,
@@ -571,21 +631,27 @@ function askPresent(
   return errands
 }
 
-/** How many replicas must answer a read, and how many must then hold the version that it returns. */
+/**
+ * How many replicas must respond to a read, and how many must then hold the version that it
+ * returns.
+ */
 interface ReadNeeds {
-  /** Among the replicas that are read from: they answer, and hold the version in the end. */
+  /** For the replicas that are read from, which must respond and end up holding the version. */
   readonly answers: readonly Need[]
-  /** Among the replicas on the other side of a movement: they hold the version in the end. */
+  /**
+   * For the replicas on the other side of a range movement, which must end up holding the version.
+   */
   readonly elsewhere: readonly Need[]
 }
 
 /**
- * Reads the newest version of a row. The attempt asks as many replicas as the level needs, near ones first, and the others
- * when those are slow.
+ * Reads the newest version of a row. Contacts as many replicas as the level needs, nearest first,
+ * and the rest if those are slow.
  *
- * Read repair blocks: the reader is answered once enough replicas hold the newest version for no later read of the same
- * level to return an older one. While a range moves, this counts in the old and in the new replicas, because later reads
- * go to the new ones, or to the old ones if the movement is cancelled.
+ * Read repair is blocking: the read completes only once enough replicas hold the newest version
+ * that no later read at the same level can return an older one. During a range movement this
+ * applies to both the old and the new replicas, because later reads go to the new ones, or to the
+ * old ones if the movement is cancelled.
  */
 class ReadAttempt implements Attempt {
   tally: Tally
@@ -593,24 +659,33 @@ class ReadAttempt implements Attempt {
   private readonly ask: ReadAsk
   private readonly needs: ReadNeeds // bounded by the datacenters
   private readonly audience: Replicas
-  /** The newest version that a replica has answered with. */
+  /** The newest version received so far. */
   private newest: Uint8Array | null = null
-  /** Replicas that were asked for the row; bounded by the replicas, as the next four. */
+  /** Replicas that were sent the read; bounded by the replicas. */
   private readonly asked = new Set<HostId>()
-  /** Replicas that are down, gave no answer or refused; bounded likewise. */
+  /** Replicas that are down, did not respond, or rejected the request; bounded by the replicas. */
   private readonly silent = new Set<HostId>()
-  /** By replica, the newest version that it has said it holds; null: no row. Bounded likewise. */
+  /**
+   * The newest version that each replica is known to hold, or null if it lacks the row; bounded by
+   * the replicas.
+   */
   private readonly versions = new Map<HostId, Uint8Array | null>()
   /**
-   * By replica, the version that it was sent as a repair and has not confirmed; bounded likewise.
-   * At most one is under way to each, so that its answer tells which version it has.
+   * The unacknowledged read repair sent to each replica; bounded by the replicas. At most one is in
+   * flight per replica, so that an acknowledgement identifies the version.
    */
   private readonly repairs = new Map<HostId, Uint8Array>()
-  /** Replicas that answered with an older version; bounded likewise. */
+  /** Replicas that returned an older version; bounded by the replicas. */
   private readonly outdated = new Set<HostId>()
-  /** The last version that some replica refused as a repair because it knows the row as deleted. */
+  /**
+   * The last version that a replica rejected as a read repair because it knows the row to be
+   * deleted.
+   */
   private deleted: Uint8Array | null = null
-  /** Whether enough replicas have answered. From then on those count that hold the newest version. */
+  /**
+   * Set once enough replicas have responded. From then on, only replicas that hold the newest
+   * version count.
+   */
   private repairing = false
 
   constructor(ask: ReadAsk, needs: ReadNeeds, audience: Replicas) {
@@ -668,9 +743,13 @@ class ReadAttempt implements Attempt {
     return this.askOnce(order.filter((hostId) => this.audience.isPresent(hostId)))
   }
 
-  /** A replica holds a version: it has answered with that, or has confirmed it as a repair. */
+  /**
+   * Records that a replica holds a version, which it either returned or acknowledged as a read
+   * repair.
+   */
   private holds(by: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
-    // A replica may read the old row, take the repair, and have its two answers arrive swapped.
+    // The response to the read may arrive after the acknowledgement of the repair, so keep the
+    // newer version.
     const held = this.versions.get(by) ?? null
     this.versions.set(by, compareVersions(version, held) > 0 ? version : held)
     if (compareVersions(version, this.newest) > 0) this.newest = version
@@ -682,11 +761,11 @@ class ReadAttempt implements Attempt {
     return this.repair()
   }
 
-  /** A replica refuses the repair that it was sent, because it knows the row as deleted. */
+  /** Handles a replica that rejected a read repair because it knows the row to be deleted. */
   private saysDeleted(by: HostId): readonly ReplicaRequest[] {
     this.deleted = this.repairs.get(by) ?? null
     if (compareVersions(this.deleted, this.newest) < 0) {
-      // Another replica has answered with a newer version meanwhile: this one is sent that.
+      // Another replica has returned a newer version meanwhile, so send that one instead.
       this.repairs.delete(by)
       return this.repair()
     }
@@ -694,7 +773,7 @@ class ReadAttempt implements Attempt {
     return this.isDeleted ? this.deleteAgain() : this.without(by)
   }
 
-  /** Continues without a replica, and asks the others at once. */
+  /** Continues without a replica, and contacts all remaining replicas immediately. */
   private without(hostId: HostId): readonly ReplicaRequest[] {
     this.silent.add(hostId)
     this.count()
@@ -702,9 +781,9 @@ class ReadAttempt implements Attempt {
   }
 
   /**
-   * Whether the newest version was deleted, and an old disk has brought it back. One replica says
-   * so; it is believed as long as fewer than a majority can hold the version. Where a majority
-   * does, the disk of that one replica has lost the row instead.
+   * Whether the newest version was deleted and then resurrected by a stale disk. One replica's
+   * report of the deletion is trusted as long as fewer than a majority can hold the version. If a
+   * majority does, that replica's disk has lost the row instead.
    */
   private get isDeleted(): boolean {
     const { newest, deleted, versions } = this
@@ -717,11 +796,14 @@ class ReadAttempt implements Attempt {
     return holders.length < majority(order.length)
   }
 
-  /** Sends all replicas a tombstone with the stamp of the deleted version, over which it wins. */
+  /**
+   * Repairs the replicas with a tombstone that has the resurrected version's timestamp, and so
+   * supersedes it.
+   */
   private deleteAgain(): readonly ReplicaRequest[] {
     if (this.newest !== null) this.newest = endOf(this.newest)
     this.deleted = null
-    // Replicas that refused the version take its tombstone, so they count again.
+    // Replicas that rejected the version will accept its tombstone, so they count again.
     for (const hostId of this.versions.keys())
       if (this.silent.delete(hostId)) this.repairs.delete(hostId)
     this.repairing = true
@@ -729,10 +811,13 @@ class ReadAttempt implements Attempt {
     return this.repair()
   }
 
-  /** Counts the replicas that have answered, or, while repairing, those that hold the newest version. */
+  /**
+   * Rebuilds the tally from the replicas that have responded or, during read repair, those that
+   * hold the newest version.
+   */
   private count(): void {
     const { needs, repairing, newest } = this
-    // Where no replica has a version, no later read can return an older one.
+    // If no replica has the row, no later read can return an older version.
     const isKept = repairing && newest !== null
     this.tally = new Tally(isKept ? [...needs.answers, ...needs.elsewhere] : needs.answers)
     for (const [hostId, version] of this.versions)
@@ -741,8 +826,8 @@ class ReadAttempt implements Attempt {
   }
 
   /**
-   * Sends the newest version to all replicas that have an older one, and to those on the other side
-   * of a movement until enough of them hold it.
+   * Sends the newest version to all outdated replicas, and to those on the other side of a range
+   * movement until enough of them hold it.
    */
   private repair(): ReplicaRequest[] {
     const { newest, ask, versions, repairs, silent, tally } = this
@@ -769,9 +854,9 @@ class ReadAttempt implements Attempt {
 }
 
 /**
- * Learns from the other replicas what a row was that the disk of this node has damaged. The attempt
- * asks all of them, waits for slow ones until `hedgeAt`, and takes the newest version once enough
- * replicas have answered to include every write that a majority acknowledged.
+ * Reads a row that is corrupt on this node from all other replicas, waiting for slow ones until
+ * `hedgeAt`. Returns the newest version once enough replicas have responded to cover every write
+ * acknowledged by a majority.
  */
 class MendAttempt implements Attempt {
   tally: Tally
@@ -779,11 +864,20 @@ class MendAttempt implements Attempt {
   private readonly ask: ReadAsk
   private readonly needs: readonly Need[] // at most two, see `needsToMend`
   private readonly audience: Replicas
-  /** The newest version among the answers, with the highest bid; null: no replica has the row. */
+  /**
+   * The newest version received, with the highest presented token; null if no replica has returned
+   * the row.
+   */
   private newest: Uint8Array | null = null
-  /** The copy of each replica; `away` if the replica is down or gave no answer. Bounded by the replicas. */
+  /**
+   * The state of the row on each replica; `away` if the replica is down or did not respond. Bounded
+   * by the replicas.
+   */
   private readonly copies = new Map<HostId, 'whole' | 'damaged' | 'away'>()
-  /** Whether the attempt also waits for replicas that are not needed, because they may have a newer version. */
+  /**
+   * Whether the attempt still waits for more replicas than it needs, because they may have a newer
+   * version.
+   */
   private waitsForAll = true
 
   /** @param audience the other replicas */

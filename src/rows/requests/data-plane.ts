@@ -1,8 +1,8 @@
 /**
- * The reference data plane of one node as one state machine: it coordinates reads and writes,
- * answers as a replica, and keeps the clock that stamps writes. It opens no connection and no file.
- * Its host carries the calls to other nodes and the reads and writes to a store, and reports their
- * results; the agent and the simulator are both such hosts of this same class.
+ * One node's data plane as a single state machine. It coordinates reads and writes, serves requests
+ * as a replica, and owns the clock that timestamps writes. It performs no I/O: a host carries out
+ * the calls to other nodes and to the store, and reports their results. The agent and the simulator
+ * both host this class.
  */
 import { known } from '../../base/assert.js'
 import type { Millis, Ticket } from '../../base/machine.js'
@@ -22,12 +22,14 @@ import { versionBytes, type Fence, type Stamp } from '../version.js'
 import type { Level } from '../../base/level.js'
 import type { Entry } from '../storage.js'
 
-/** Numbers an operation, or a call to a replica; from 1 on, and both from one sequence. */
+/**
+ * The ID of an operation or of a call to a replica. Both come from one sequence that starts at 1.
+ */
 export type Serial = number
 
-/** What a data plane wants its host to do. */
+/** An action that the data plane's host must perform. */
 export type PlaneEffect<Caller> =
-  /** `replied` or `lost` follows. */
+  /** Send a request to a replica, then report the result with `replied` or `lost`. */
   | {
       readonly kind: 'call'
       readonly call: Serial
@@ -36,7 +38,7 @@ export type PlaneEffect<Caller> =
       readonly request: Request
     }
   | { readonly kind: 'reply'; readonly to: Caller; readonly reply: Reply }
-  /** @param operation that of this node to which the write belongs */
+  /** `operation` is set if the write belongs to an operation that this node coordinates. */
   | (StoreWrite & { readonly operation?: Serial })
   | StoreQuestion
   | Behind
@@ -44,38 +46,48 @@ export type PlaneEffect<Caller> =
       readonly kind: 'done'
       readonly operation: Serial
       readonly outcome: Outcome
-      /** The client's write, where replicas have it or may have it. */
+      /** The client's write, if any replica has or may have stored it. */
       readonly tried?: Entry
     }
   /**
-   * The replica `by` lacks a write that was acknowledged: it is down, refused, or the call was
-   * lost. A call that still waits in a queue is no miss.
+   * The replica `by` missed an acknowledged write: it is down, rejected the write, or the call was
+   * lost. A call that is still queued does not count as a miss.
    */
   | { readonly kind: 'missed'; readonly by: HostId; readonly key: Uint8Array }
 
-/** A write as a client asks for it. */
+/** A client's request to write or delete a row. */
 export interface Put {
   /** The name of the keyspace. */
   readonly keyspace: string
   readonly key: Uint8Array
-  /** null deletes. */
+  /** null deletes the row. */
   readonly value: Uint8Array | null
   readonly level: Level
-  /** The latest stamp that the client has seen: its write is stamped later. */
+  /** The latest timestamp that the client has seen. The write gets a later one. */
   readonly seen: Moment
-  /** The lock that guards the row from now on, with the client's token; from feature level 2. */
+  /**
+   * The lock that guards the row from now on, with the client's fencing token. Requires feature
+   * level 2.
+   */
   readonly fence?: Fence
-  /** The stamp of an earlier try, whose outcome is unknown: the write keeps it, so it undoes nothing that came since. */
+  /**
+   * The timestamp of an earlier attempt with an unknown outcome. The retry reuses it, so that it
+   * cannot undo later writes.
+   */
   readonly again?: Stamp
 }
 
-/** An operation that has begun: a 'done' of the same number ends it. */
+/**
+ * A started operation and its initial effects. It ends with a `done` effect that has the same ID.
+ */
 export interface StartedRequest<Effect> {
   readonly operation: Serial
   readonly effects: readonly Effect[]
 }
 
-/** The client names a stamp more than AHEAD_MAX in the future, which the clock must not follow. */
+/**
+ * The client's timestamp is more than `AHEAD_MAX` in the future, so the clock must not follow it.
+ */
 export interface TooFarAhead {
   readonly kind: 'too far ahead'
 }
@@ -85,22 +97,25 @@ export interface Wall {
   at(now: Millis): Millis
 }
 
-/** What a client has asked for, through all steps. */
+/** The state of a client's request that lasts across its steps. */
 interface Client {
   /** Monotonic time. */
   readonly until: Millis
   readonly writes: boolean
-  /** The write, once some replica may have it. */
+  /** The write, once some replica may have stored it. */
   tried?: Entry
 }
 
 interface Running {
   readonly steps: RequestSteps
   readonly client: Client
-  /** What the present step asks of the replicas. */
+  /** The command that the current step sends to the replicas. */
   readonly ask: Ask
   readonly coordinator: Coordinator
-  /** All calls made for it, answered or not; bounded by the replicas and the attempts. */
+  /**
+   * All calls made for this step, including completed ones; bounded by the replicas and the
+   * attempts.
+   */
   readonly calls: Serial[]
 }
 
@@ -111,30 +126,33 @@ interface Call {
   readonly ask: Ask
 }
 
-/** Who asked a replica: another node, or a coordinator of this one. */
+/** The origin of a request to the local replica: another node, or a coordinator on this node. */
 type Asker<Caller> =
   | { readonly kind: 'caller'; readonly caller: Caller }
   | { readonly kind: 'own'; readonly call: Serial }
 
-/** Coordinates reads and writes of rows, and answers other coordinators as a replica. @typeParam Effect what its host knows */
+/**
+ * Coordinates reads and writes of rows, and serves other coordinators as a replica. @typeParam
+ * Effect the effects that its host understands
+ */
 export abstract class Plane<Caller, Effect> {
   private readonly ring: RingReader & RingAccess
   private readonly wall: Wall
   private readonly clock: HybridClock
   private readonly replica: Replica<Asker<Caller>>
-  /** Operations under way; bounded by whoever begins them. */
+  /** In-flight operations; bounded by the host, which starts them. */
   private readonly operations = new Map<Serial, Running>()
-  /** Calls without an answer yet; bounded by the operations, and by the timeout of the host. */
+  /** Calls awaiting a response; bounded by the operations and by the host's timeout. */
   private readonly calls = new Map<Serial, Call>()
   /**
-   * Of these the calls whose write was acknowledged before the replica answered: if it never takes the write, it is reported
-   * as having missed it. Bounded likewise.
+   * Pending calls whose write has already been acknowledged to the client. If such a call fails,
+   * its replica is reported as having missed the write. Bounded by the pending calls.
    */
   private readonly late = new Set<Serial>()
   private serial: Serial = 0
-  /** When the host has called last. */
+  /** The time of the host's latest call. */
   protected now: Millis = 0
-  /** Bounded by what one step causes. */
+  /** Bounded by the effects of one step. */
   private effects: PlaneEffect<Caller>[] = []
 
   constructor(ring: RingReader & RingAccess, wall: Wall) {
@@ -151,45 +169,51 @@ export abstract class Plane<Caller, Effect> {
     return earliest
   }
 
-  /** Whether requests wait for a newer record: then the host calls `work` for each new one. */
+  /**
+   * Whether requests are waiting for a newer ring record. If so, the host must call `work` for each
+   * new record.
+   */
   get waits(): boolean {
     return this.replica.waits
   }
 
-  /** The latest stamp that the clock gave or saw. */
+  /** The latest time that the clock has issued or observed. */
   get moment(): Moment {
     return this.clock.moment
   }
 
-  /** The present time by the clock that stamps writes. */
+  /** Returns the current time of the clock that timestamps writes. */
   present(now: Millis): Moment {
     return this.clock.present(this.wall.at(now))
   }
 
-  /** Operations under way. */
+  /** The number of in-flight operations. */
   get busy(): number {
     return this.operations.size
   }
 
-  /** Whether all replicas can say how late their stamps are. */
+  /** Whether all replicas can report their latest timestamp. */
   get knowsMoments(): boolean {
     const { ring } = this
     return ring.rule === undefined && hasFeature(ring.record?.features ?? 0, 'timestampReads')
   }
 
-  /** Whether this node as a replica lets a request through to its store now. */
+  /** Whether the local replica would pass a request to its store right now. */
   serves(request: Request): boolean {
     return this.replica.serves(request)
   }
 
-  /** The clock follows a stamp, or the clock of another node. @returns false: that is too far ahead */
+  /**
+   * Advances the clock to a timestamp from a row or another node.
+   * @returns false if the timestamp is too far ahead and was ignored
+   */
   saw(moment: Moment, now: Millis): boolean {
     return this.clock.saw(moment, this.wall.at(now))
   }
 
   /**
-   * The key under which replicas store a row. A keyspace dropped and created again has another label, so an operation never
-   * reaches the rows of its namesake.
+   * Returns a row's storage key. A keyspace that is dropped and recreated gets a new label, so
+   * operations never reach the rows of its predecessor.
    */
   keyOf({ keyspace, key }: Pick<Put, 'keyspace' | 'key'>): Uint8Array {
     const held = this.ring.record?.keyspaces.find(({ name }) => name === keyspace)
@@ -197,9 +221,10 @@ export abstract class Plane<Caller, Effect> {
   }
 
   /**
-   * A client's write as replicas store it, stamped later than all that the clock has seen.
+   * Encodes a client's write, with a timestamp later than any that the clock has observed.
    *
-   * @param after a moment that the stamp is to be later than, even if that is too far ahead for the clock
+   * @param after a time that the timestamp must exceed, even if it is too far ahead for the clock
+   *   to follow
    */
   stamped(what: Put, key: Uint8Array, now: Millis, after = NO_MOMENT): Entry | undefined {
     const wall = this.wall.at(now)
@@ -207,12 +232,16 @@ export abstract class Plane<Caller, Effect> {
     return stamp && entryOf(what, key, stamp)
   }
 
-  // What clients and this node itself ask for.
+  // ---- Operations started by clients or by this node ----
 
-  /** @param tried the write as it is stamped, where replicas may have it already */
+  /**
+   * Starts a write.
+   * @param tried the already timestamped write, if replicas may have stored it
+   */
   put(what: Put, until: Millis, now: Millis, tried?: Entry): StartedRequest<Effect> | TooFarAhead {
     const { level, fence = null, seen, again } = what
-    // That refusal says that nothing was done.
+    // "Too far ahead" guarantees that nothing was written, so it cannot be returned once the write
+    // has been attempted.
     const isAhead = !this.saw(seen, now) || !this.saw(again ?? seen, now)
     if (isAhead && tried === undefined) return { kind: 'too far ahead' }
     const key = tried?.key ?? this.keyOf(what)
@@ -223,8 +252,8 @@ export abstract class Plane<Caller, Effect> {
         : undefined
     const stamps = { stamped, next: () => this.nextStamp() }
     const target = createTarget(this.ring, level, key, fence)
-    // A disk that is not trusted yet cannot say in time that it has kept the token alone, and would lack the write. So the
-    // holder looks at the row first.
+    // A replica with an unconfirmed disk cannot report in time that it stored only the token, and
+    // would miss the write. In that case a lock holder reads the row first.
     const isBlind = this.knowsMoments && (fence === null || this.ring.trusted)
     const steps = writing(target, stamps, isBlind, entry, again !== undefined)
     return this.begin(steps, { until, writes: true, ...(entry && { tried: entry }) }, now, fence)
@@ -241,14 +270,17 @@ export abstract class Plane<Caller, Effect> {
     return this.begin(steps, { until, writes: false }, now, fence)
   }
 
-  /** Asks replicas for this node itself. How late their stamps are counts for all rows with the same replicas as this one. */
+  /**
+   * Starts an internal operation of this node. The result of a timestamp query applies to all rows
+   * with the same replicas.
+   */
   ask(operation: Operation, until: Millis, now: Millis): StartedRequest<Effect> {
     return this.begin(asking(operation), { until, writes: false }, now, null)
   }
 
-  // What other nodes ask and answer.
+  // ---- Requests and responses from other nodes ----
 
-  /** Another node asks this one as a replica. */
+  /** Handles a request that another node sent to this replica. */
   called(caller: Caller, request: Request, now: Millis): readonly Effect[] {
     this.now = now
     const stamp = stampOf(request.ask)
@@ -264,20 +296,20 @@ export abstract class Plane<Caller, Effect> {
     return this.drain()
   }
 
-  /** The call did not reach the replica, or no answer will come. */
+  /** Reports that a call did not reach its replica, or that no response will arrive. */
   lost(call: Serial, now: Millis): readonly Effect[] {
     this.now = now
     this.answered(call, undefined)
     return this.drain()
   }
 
-  // What the store has done.
+  // ---- Results from the store ----
 
   /**
-   * The store has finished a write.
+   * Reports the result of a store write.
    *
-   * @param why the write failed, if more is known than that the disk did
-   * @param taken what the store answered, as `VersionedStore.put` returns it
+   * @param why the reason for a failure, if more is known than a generic storage error
+   * @param taken the result of `VersionedStore.put`
    */
   stored(
     ticket: Ticket,
@@ -294,21 +326,24 @@ export abstract class Plane<Caller, Effect> {
     return this.drain()
   }
 
-  /** The store has finished a read or a bid. @param value null: no row; undefined: it failed */
+  /**
+   * Reports the result of a store read or token presentation.
+   * @param value null if the row does not exist; undefined if the store failed
+   */
   found(ticket: Ticket, value: Found, now: Millis): readonly Effect[] {
     this.now = now
     this.fromReplica(this.replica.found(ticket, value))
     return this.drain()
   }
 
-  /** The store has said how late the stamps are that it has taken. */
+  /** Reports the store's latest timestamp. */
   timed(ticket: Ticket, latest: Moment, now: Millis): readonly Effect[] {
     this.now = now
     this.fromReplica(this.replica.timed(ticket, latest))
     return this.drain()
   }
 
-  /** The node beside the data plane has another record, or time has passed. */
+  /** Advances all operations. Call it after a ring change, or when `wakeAt` is due. */
   work(now: Millis): readonly Effect[] {
     this.now = now
     this.fromReplica(this.replica.work(now))
@@ -320,7 +355,7 @@ export abstract class Plane<Caller, Effect> {
     return this.drain()
   }
 
-  /** The effects as the host of this plane knows them. */
+  /** Translates effects into those that this plane's host understands. */
   protected abstract given(effects: readonly PlaneEffect<Caller>[]): readonly Effect[]
 
   private nextStamp(): Stamp {
@@ -343,14 +378,15 @@ export abstract class Plane<Caller, Effect> {
     return { operation, effects: this.drain() }
   }
 
-  /** Takes the next step, or answers the client. */
+  /** Starts the request's next step, or reports its outcome. */
   private go(
     operation: Serial,
     steps: RequestSteps,
     client: Client,
     next: IteratorResult<Operation, Outcome>,
   ): void {
-    // Once the client has given up, a write would win over what it has written since.
+    // Start no step after the deadline: the client has given up, and a write could supersede what
+    // it has written since.
     if (next.done === true || this.now >= client.until) {
       const outcome = next.done === true ? next.value : this.failed('timeout')
       const { tried } = client
@@ -367,11 +403,12 @@ export abstract class Plane<Caller, Effect> {
     return { kind: 'failed', trouble, epoch: this.ring.record?.epoch ?? 0, short: [], said: [] }
   }
 
-  /** @param answer undefined: none will come */
+  /** @param answer undefined if no response will arrive */
   private answered(call: Serial, answer: Answer | undefined): void {
     const found = this.calls.get(call)
     this.calls.delete(call)
-    // The operation may be at another step by now, which has asked something else.
+    // The operation may have moved on to another step, so a trailing response must not reach its
+    // coordinator.
     const isLate = this.late.delete(call)
     if (found === undefined) return
     const { attempt, operation, to, ask } = found
@@ -379,7 +416,8 @@ export abstract class Plane<Caller, Effect> {
     if (coordinator !== undefined)
       this.fromCoordinator(operation, coordinator.answered(to, attempt, answer, this.now))
     else if (answer?.kind === 'open' && ask.kind === 'write') {
-      // The others have taken the write, so the lock guards the row, and this replica is to have it too.
+      // The other replicas accepted the write, so the lock now guards the row. Resend it to this
+      // replica as a repair.
       const epoch = this.ring.record?.epoch ?? 0
       const copy = { kind: 'write', entry: ask.entry, repairs: true } as const
       this.call(operation, attempt, { epoch, by: this.ring.self, to, ask: copy })
@@ -446,14 +484,17 @@ export abstract class Plane<Caller, Effect> {
   }
 }
 
-/** The data plane of an agent, which performs all effects. */
+/** The data plane of an agent, whose host supports all effects. */
 export class DataPlane<Caller> extends Plane<Caller, PlaneEffect<Caller>> {
   protected given(effects: readonly PlaneEffect<Caller>[]): readonly PlaneEffect<Caller>[] {
     return effects
   }
 }
 
-/** What a client is told: "unavailable" promises that nothing was done, and replicas may have a write that was tried. */
+/**
+ * Returns the outcome to report to the client. "unavailable" guarantees that nothing was written,
+ * so it becomes "refused" if replicas may have stored an earlier attempt.
+ */
 export function toldOf({ outcome, tried }: Extract<PlaneEffect<never>, { kind: 'done' }>): Outcome {
   const isAlone = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
   if (!isAlone || tried === undefined) return outcome
@@ -467,7 +508,7 @@ function entryOf({ value, fence }: Put, key: Uint8Array, stamp: Stamp): Entry {
   return { key, value: versionBytes({ stamp, value, ...(guard && { guard }) }) }
 }
 
-/** The stamp that a request brings, for the clock to follow. */
+/** Returns the timestamp in a command, which the clock must observe. */
 function stampOf(ask: Ask): Stamp | undefined {
   if (ask.kind === 'bid') return ask.bid.stamp
   return ask.kind === 'write' ? stampIn(ask.entry.value) : undefined

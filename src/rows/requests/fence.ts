@@ -1,11 +1,11 @@
 /**
- * The fence: a replica refuses a request whose coordinator chose the replicas by an outdated ring
- * record. Otherwise coordinators with the old replicas and coordinators with the new ones could
- * both gather quorums that do not overlap.
+ * The epoch fence: a replica rejects a request whose coordinator chose the replicas from an
+ * outdated ring record. Otherwise coordinators using the old and the new replicas could gather
+ * quorums that do not overlap.
  *
- * A request is outdated if its range has changed since the epoch that it carries. A change
- * elsewhere on the ring refuses nothing, so it holds up no client. There is no grace for the epoch
- * just before: test/cluster/model.test.ts shows how that would lose writes.
+ * A request is outdated if its range has changed since the epoch that it carries. Changes elsewhere
+ * on the ring do not affect it. There is no grace period for the previous epoch:
+ * test/cluster/model.test.ts shows how that would lose writes.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { bannedIn, type RingRecord } from '../../cluster/record/record.js'
@@ -21,19 +21,21 @@ import { keyOf, type Request } from './request.js'
 
 export type Ruling =
   | { readonly kind: 'serve' }
-  /** The range has changed since the epoch of the request; `epoch` is that of this replica. */
+  /** The range has changed since the request's epoch. `epoch` is this replica's. */
   | { readonly kind: 'stale'; readonly epoch: number }
-  /** The request goes by a newer record, which this replica must fetch before it can judge. */
+  /** The request uses a newer ring record, which this replica must fetch before it can decide. */
   | { readonly kind: 'behind' }
   | { readonly kind: 'refuse'; readonly why: string }
 
 // ANCHOR: fence
 /**
- * @param self the replica that is asked
- * @param history the records that the replica holds, the newest last, without a gap
+ * Decides whether a replica may serve a request.
+ * @param self the replica that received the request
+ * @param history the replica's consecutive ring records, newest last
  */
 export function rule(request: Request, self: HostId, history: readonly RingRecord[]): Ruling {
-  // A node at the address of a former one would else answer for both, and count twice in a quorum.
+  // Otherwise a node that took over a former node's address would respond for both, and count twice
+  // in a quorum.
   if (request.to !== self)
     return { kind: 'refuse', why: `the request is addressed to another node (${request.to})` }
   const newest = history.at(-1)
@@ -41,7 +43,7 @@ export function rule(request: Request, self: HostId, history: readonly RingRecor
   const banned = bannedIn(newest, request.by)
   if (banned !== undefined)
     return { kind: 'refuse', why: `the coordinator is no longer a member (${banned.as})` }
-  // The question names no row, so any newer record may have changed its replicas.
+  // A timestamp query names no row, so any newer record may have changed the relevant replicas.
   if (request.ask.kind === 'moment')
     return request.epoch < newest.epoch ? { kind: 'stale', epoch: newest.epoch } : { kind: 'serve' }
   const place = rowPlace(keyOf(request.ask))
@@ -54,8 +56,8 @@ export function rule(request: Request, self: HostId, history: readonly RingRecor
 // ANCHOR_END: fence
 
 /**
- * Whether the replicas of a token, or which of them are read from, have changed since an epoch. A
- * history that does not reach back to that epoch counts as a change.
+ * Whether a token's read or write replicas have changed since an epoch. A history that does not
+ * reach back that far counts as a change.
  */
 export function changedSince(
   history: readonly RingRecord[],
@@ -70,7 +72,9 @@ export function changedSince(
   return history.slice(last + 1).some(hasMoved)
 }
 
-/** Whether a coordinator that goes by the newest record would ask this replica too. */
+/**
+ * Whether a coordinator with the newest ring record would also send the request to this replica.
+ */
 function isAsked({ ask }: Request, places: Places | undefined, self: HostId): boolean {
   if (places === undefined) return false
   if (ask.kind === 'read') return keeps(places.reads, self)

@@ -1,6 +1,7 @@
 /**
- * The data plane as the library offers it. Its host knows how to write, read and bid, and nothing of moments: what replicas
- * are asked about these is answered here, so that coordinators read the row itself.
+ * The data plane as exported by the library. Its host needs to implement only writes, reads and
+ * token presentations. Timestamp queries are answered here with "unknown", which makes coordinators
+ * read the row itself.
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -19,37 +20,50 @@ import {
   type TooFarAhead,
 } from './data-plane.js'
 
-/** How a read or a write ended. */
+/** The result of a read or write. */
 export type HostedOutcome = Exclude<Outcome, { readonly kind: 'moment' | 'open' }>
 
 type Write = Extract<PlaneEffect<never>, { readonly kind: 'write' }>
 type Done = Extract<PlaneEffect<never>, { readonly kind: 'done' }>
 
-/** What a data plane wants its host to do. */
+/** An action that the data plane's host must perform. */
 export type HostedEffect<Caller> =
   | Exclude<PlaneEffect<Caller>, { readonly kind: 'write' | 'done' | 'moment' }>
-  /** To be merged into the store as `VersionedStore.put` does, as a copy if it `repairs`, else as a client's; `stored` follows. */
+  /**
+   * Merge the entry into the store like `VersionedStore.put`, with origin `copy` if `repairs` is
+   * set and `client` otherwise. Then call `stored`.
+   */
   | (Write & { readonly repairs?: true })
   | (Done & { readonly outcome: HostedOutcome })
 
-/** What comes of beginning a read or a write. */
+/** The result of starting a write. */
 export type HostedBegun<Caller> =
-  /** @param stamp that of the write, unless replicas have taken a later one: then the outcome has its version */
+  /**
+   * `stamp` is the write's timestamp. If replicas already have a later one, the write is
+   * timestamped again, and the outcome contains the final version.
+   */
   | (StartedRequest<HostedEffect<Caller>> & { readonly kind: 'begun'; readonly stamp: Stamp })
   | TooFarAhead
 
-/** A write as replicas store it, with its stamp. */
+/** An encoded write with its timestamp. */
 export interface StampedEntry {
   readonly entry: Entry
   readonly stamp: Stamp
 }
 
-/** Coordinates reads and writes of rows, and answers other coordinators as a replica. */
+/** Coordinates reads and writes of rows, and serves other coordinators as a replica. */
 export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
-  /** The stamps that callers were told when their writes began; at most one for each write under way. */
+  /**
+   * The entry whose timestamp was returned to the caller when each write started; at most one per
+   * in-flight write.
+   */
   private readonly first = new WeakMap<Put, Entry>()
 
-  /** @param given where replicas may have the write already: as they have it, or as `stamped` gave it */
+  /**
+   * Starts a write.
+   * @param given the already timestamped write, if replicas may have stored it: the entry itself,
+   *   or the result of `stamped`
+   */
   override put(
     what: Put,
     until: Millis,
@@ -67,7 +81,9 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
     return 'kind' in begun ? begun : { ...begun, kind: 'begun', stamp }
   }
 
-  /** A write as replicas store it; undefined where the client names a stamp that the clock must not follow. */
+  /**
+   * Timestamps and encodes a write. Returns undefined if the client's timestamp is too far ahead.
+   */
   override stamped(what: Put, now: Millis): StampedEntry | undefined
   override stamped(what: Put, key: Uint8Array, now: Millis, after?: Moment): Entry | undefined
   override stamped(
@@ -87,12 +103,15 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
     return isLater ? entry : super.stamped(what, key, now, after)
   }
 
-  /** Learns from the other replicas what a row was that the local store has damaged. */
+  /** Starts reading a row that is corrupt in the local store from the other replicas. */
   mend(key: Uint8Array, until: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
     return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, mends: true }, until, now)
   }
 
-  /** Gives a replica that missed a write of a row the newest version that the replicas that are up have. */
+  /**
+   * Starts delivering the newest version on any live replica to a replica that missed a write of
+   * the row.
+   */
   fill(
     hostId: HostId,
     key: Uint8Array,
@@ -102,7 +121,7 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
     return this.ask({ level: 'QUORUM', ask: { kind: 'read', key }, fills: hostId }, until, now)
   }
 
-  /** The effects that the host knows, with what follows from the others. */
+  /** Passes on the effects that the host supports, and handles the others here. */
   protected given(effects: readonly PlaneEffect<Caller>[]): readonly HostedEffect<Caller>[] {
     return effects.flatMap((effect): readonly HostedEffect<Caller>[] => {
       if (effect.kind === 'moment') return this.timed(effect.ticket, LAST_MOMENT, this.now)
@@ -115,7 +134,10 @@ export class HostedPlane<Caller> extends Plane<Caller, HostedEffect<Caller>> {
   }
 }
 
-/** A host keeps the token of a holder's write, whether the lock guards the row already or not: the write comes after that. */
+/**
+ * For a lock holder's first write, the host only records the token, whether or not the lock already
+ * guards the row. The coordinator then resends the write.
+ */
 function ofHost<Caller>(effect: Write): HostedEffect<Caller> {
   const { ticket, entry, origin } = effect
   const bid = origin === 'holder' ? bidOf(entry.value) : undefined

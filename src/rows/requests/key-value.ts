@@ -1,7 +1,7 @@
 /**
- * The key-value service of an agent. `DataPlane`, a state machine, decides which replicas are asked and when
- * enough have answered. This service carries out its effects, on the network and in the store, and tells it
- * the results.
+ * An agent's key-value service. The `DataPlane` state machine decides which replicas to contact and
+ * when enough have responded. This service performs its effects on the network and in the store,
+ * and feeds back the results.
  */
 import type { Address, Millis, Ticket } from '../../base/machine.js'
 import type { Operation, Outcome } from './coordinator.js'
@@ -36,25 +36,38 @@ import { inTime, type After, type ServiceClock } from '../../base/timers.js'
 
 export const ASK = 'kv/ask'
 
-/** The most operations under way; further ones are refused. */
+/** Further operations are rejected as busy. */
 const OPERATIONS_MAX = 4096
-/** The time-out of a request to a replica: as long as the longest operation of a client. */
+/** As long as the longest client operation. */
 const ANSWER: Millis = 30_000
-/** For so long after a request this node counts as busy with clients, and background work gives way. */
+/**
+ * For this long after a request the node counts as busy with clients, and background work backs
+ * off.
+ */
 const BUSY: Millis = 500
-/** The time to ask other replicas for a damaged row: shorter than a client waits for it. */
+/**
+ * The timeout for fetching a corrupt row from other replicas. It is shorter than the timeout of a
+ * client waiting for that row.
+ */
 const LEARNING: Millis = 1500
-/** The time to give a replica a row that it has missed. */
 const FILLING: Millis = 5000
-/** For replicas to take many rows together: then each row is written by itself, and needs only those that its level asks for. */
+/**
+ * After this time, the rows of a batch are written individually, which needs only as many replicas
+ * as each row's level requires.
+ */
 const TOGETHER: Millis = 2000
-/** Bytes of writes under way to one replica. Further ones wait, and so do their clients. */
+/** Further writes to the replica wait, and so do their clients. */
 export const UNDER_WAY = 4 * 1024 * 1024
-/** The memory of a write besides its row, roughly. */
+/** Approximate memory per in-flight write, in addition to its row. */
 const OVERHEAD = 1024
-/** Between two looks at requests that wait for the node to act on a newer record. */
+/**
+ * How often to recheck requests that are waiting for a newer ring record or for replicas to appear.
+ */
 const LOOK: Millis = 50
-/** After its start an agent waits so long to hear of the others, before it refuses for want of replicas. */
+/**
+ * For this long after the start, operations that find too few live replicas are retried, because
+ * gossip may not have discovered them yet.
+ */
 const MEETING: Millis = 3000
 
 export interface KeyValueParts {
@@ -66,17 +79,20 @@ export interface KeyValueParts {
   >
   readonly rpc: Pick<Rpc, 'ask'>
   readonly time: ServiceClock
-  /** Instead of one that goes by `sight`. */
+  /** Overrides the default data plane, which is built on `sight`. */
   readonly plane?: DataPlane<Caller>
   readonly command: (command: NodeCommand) => void
-  /** Told which replicas have taken a write, and which have not. */
+  /** Records which replicas accepted or missed writes. */
   readonly misses: Pick<MissedLog, 'missedWhileDown' | 'missedWhileUp' | 'took'>
-  /** Told of a row that another replica still has, although this one knows that it was deleted. */
+  /**
+   * Called for a row that another replica still has, although this replica knows that it was
+   * deleted.
+   */
   readonly dispute?: (key: Uint8Array) => void
-  /** Told the rows that a replica did not take. */
+  /** Stores a hint for each row that a replica missed. */
   readonly hints?: { add(hostId: HostId, key: Uint8Array): void }
   readonly warn?: (text: string) => void
-  /** Instead of MEETING. */
+  /** Defaults to `MEETING`. */
   readonly meeting?: Millis
 }
 
@@ -84,7 +100,7 @@ export type Wrote =
   | {
       readonly kind: 'ended'
       readonly outcome: Outcome
-      /** That of the write, where replicas have it or may have it. */
+      /** The write's timestamp, if any replica has or may have stored it. */
       readonly stamp?: Stamp
     }
   | { readonly kind: 'too far ahead' }
@@ -92,14 +108,14 @@ export type Wrote =
 
 export type Read = { readonly kind: 'ended'; readonly outcome: Outcome } | { readonly kind: 'busy' }
 
-/** What one replica has of a row. */
+/** One replica's response to a direct read of a row. */
 export interface ReplicaAnswer {
   readonly hostId: HostId
-  /** undefined where the replica did not answer in time. */
+  /** undefined if the replica did not respond in time. */
   readonly answer: Answer | undefined
 }
 
-/** Takes the reply to a call of another node. */
+/** Receives the encoded reply to another node's request. */
 export type Caller = (reply: Uint8Array) => void
 
 type Effects = readonly PlaneEffect<Caller>[]
@@ -115,19 +131,21 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly plane: DataPlane<Caller>
   private readonly batches: BatchWrites
   private readonly time: ServiceClock
-  /** Who waits for the operations under way; at most OPERATIONS_MAX. */
+  /** The completion callback of each in-flight operation; at most `OPERATIONS_MAX`. */
   private readonly waiting = new Map<Serial, (ended: Ended) => void>()
-  /** By operation, what clients' writes wait for beside their outcome; bounded likewise. */
+  /**
+   * The backpressure state of each client write, by operation; bounded by the in-flight operations.
+   */
   private readonly takings = new Map<Serial, Taking>()
   private readonly questions: SharedQuestions
-  /** The room for writes under way to each replica; bounded by the members that were written to. */
+  /** Limits the in-flight write bytes per replica; bounded by the members that were written to. */
   private readonly rooms = new Map<HostId, Room>()
-  /** How many acknowledged writes replicas have missed; one that two replicas missed counts twice. */
+  /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missed = 0
   private askedAt: Millis = -BUSY
   private readonly began: Millis
   private disarm: () => void = () => undefined
-  /** When the timer rings; Infinity while there is none. */
+  /** When the timer fires; Infinity if it is not set. */
   private ringsAt: Millis = Infinity
   private arming = false
   private closed = false
@@ -155,28 +173,34 @@ export class KeyValue implements Pick<Service, 'answer'> {
     versions.overwritten = (key) => this.mender.overwritten(key)
   }
 
-  /** For people: with the present names of its nodes. */
+  /** The ring record with the current node names, for display. */
   get record(): RingRecord | undefined {
     return this.parts.sight.namedRecord
   }
 
-  /** Whether clients have been served lately, by this node or through it. */
+  /** Whether this node has recently served clients, as a coordinator or as a replica. */
   get isBusy(): boolean {
     return this.time.now() - this.askedAt < BUSY
   }
 
-  /** The stamp after which a session writes that has read `stamp`: the clock's, where `stamp` is too far ahead. */
+  /**
+   * Returns the timestamp that a session's writes must follow after it has read `stamp`: `stamp`
+   * itself, or the clock's time if `stamp` is too far ahead.
+   */
   followed(stamp: Moment): Moment {
     const isAhead = isTooFarAhead(stamp, this.parts.sight.time(this.time.now()))
     return isAhead ? this.present : stamp
   }
 
-  /** The present time by the clock that stamps writes. */
+  /** The current time of the clock that timestamps writes. */
   get present(): Moment {
     return this.plane.present(this.time.now())
   }
 
-  /** @param tried the write as it is stamped, where replicas may have it already */
+  /**
+   * Writes or deletes a row.
+   * @param tried the already timestamped write, if replicas may have stored it
+   */
   async put(what: Put, patience: Millis, tried?: Entry): Promise<Wrote> {
     if (this.isFull) return tried === undefined ? { kind: 'busy' } : this.leftOff(tried)
     const now = (this.askedAt = this.time.now())
@@ -197,7 +221,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return { kind: 'ended', outcome: toldOf(ended), ...(stamp && { stamp }) }
   }
 
-  /** Writes many rows, together where one question to each replica settles it. */
+  /** Writes many rows, in batches if possible and individually otherwise. */
   async putAll(puts: readonly Put[], patience: Millis): Promise<readonly Wrote[]> {
     const began = (this.askedAt = this.time.now())
     const together = await this.batches.write(puts, Math.min(TOGETHER, patience / 2))
@@ -218,7 +242,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     )
   }
 
-  /** What becomes of a write that some replicas may have, and that this node has no room to go on with. */
+  /**
+   * Returns the failure for a write that some replicas may have stored, but that this node is too
+   * busy to continue.
+   */
   private leftOff({ value }: Entry): Wrote {
     const said = [`${this.parts.sight.self}: too many operations in flight`]
     const epoch = this.record?.epoch ?? 0
@@ -226,7 +253,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return { kind: 'ended', outcome, stamp: known(stampIn(value), 'the timestamp of a write') }
   }
 
-  /** Learns how late the stamps of a row's replicas are. @returns undefined where too few answer */
+  /**
+   * Reads the latest timestamp from a row's replicas.
+   * @returns undefined if too few respond
+   */
   private async latestOf(
     key: Uint8Array,
     level: Level,
@@ -253,10 +283,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   /**
-   * What each replica has of a row, without read repair, which would first give all of them the newest
-   * version.
+   * Reads a row from each replica separately. There is no read repair, which would hide their
+   * differences.
    *
-   * @returns undefined where there is no such keyspace
+   * @returns undefined if the keyspace does not exist
    */
   async replicas(
     { keyspace, key }: Pick<Put, 'keyspace' | 'key'>,
@@ -279,7 +309,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     )
   }
 
-  /** Gives a replica a row that it has missed. @returns whether the replica has it now */
+  /**
+   * Delivers a row to a replica that missed a write of it.
+   * @returns whether the hint can be deleted
+   */
   async fill(hostId: HostId, key: Uint8Array): Promise<boolean> {
     if (this.isFull) return false
     const now = this.time.now()
@@ -287,7 +320,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return isSettled((await this.ended(this.plane.ask(read, now + FILLING, now))).outcome)
   }
 
-  /** A coordinator, of another node or of this one, asks this node as a replica. */
+  /** Handles a replica request from a coordinator on this or another node. */
   answer(method: string, body: Uint8Array): Promise<Uint8Array> {
     if (method === BATCH) {
       this.askedAt = this.time.now()
@@ -299,7 +332,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return new Promise((resolve) => this.act(this.plane.called(resolve, request, now)))
   }
 
-  /** Goes on with requests that wait for the node. Called when the node may act on another record. */
+  /** Advances waiting requests. Call it when the ring record may have changed. */
   look(): void {
     if (!this.closed) this.act(this.plane.work(this.time.now()))
   }
@@ -310,8 +343,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   /**
-   * Whether an operation failed for want of replicas while this agent has just started: it may not have heard
-   * of them yet, so the operation is tried again.
+   * Whether to retry an operation that found too few live replicas, because this agent has just
+   * started and may not have discovered them yet.
    */
   private isMeeting(outcome: Outcome, patience: Millis): boolean {
     const isAlone = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
@@ -331,7 +364,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     })
   }
 
-  /** Performs effects of the data plane, and tells it the results, which may cause further ones. */
+  /** Performs the data plane's effects. Feeding back their results may cause further effects. */
   private act(effects: Effects): void {
     try {
       forAll(effects, (effect) => this.perform(effect))
@@ -376,7 +409,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     }
   }
 
-  /** Notes a replica that lacks an acknowledged write: it was down, or has refused the write. */
+  /** Records that a replica missed an acknowledged write, and stores a hint. */
   private lacks(hostId: HostId, key: Uint8Array): void {
     const { sight, misses, hints } = this.parts
     const keyspace = keyspaceIn(key) ?? ''
@@ -385,10 +418,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
     hints?.add(hostId, key)
   }
 
-  /** Notes for repair whether a replica has the write that it was asked for. */
+  /** Records whether a replica accepted a write, and stores a hint if it did not. */
   private tellTaken(hostId: HostId, key: Uint8Array, answer: Answer | undefined): void {
     const took = tookWrite(answer)
-    // An agent that stops has closed its store and connections, and their refusals say nothing.
+    // During shutdown the store and connections are closed, so failures say nothing about the
+    // replica.
     if (took === undefined || this.closed) return
     const { misses, hints } = this.parts
     if (took) return misses.took(hostId)
@@ -404,7 +438,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return room
   }
 
-  /** Says how late the stamps of the store are: at once, but for the first time. */
+  /**
+   * Reports the store's latest timestamp to the data plane. This is synchronous except on first
+   * use.
+   */
   private tellMoment(ticket: Ticket): void {
     const told = (latest: Moment): void =>
       this.act(this.plane.timed(ticket, latest, this.time.now()))
@@ -433,12 +470,12 @@ export class KeyValue implements Pick<Service, 'answer'> {
     void room.enter(bytes).then((isIn) => {
       taking?.end()
       if (isIn) ask()
-      // A replica that has no room in time will have missed the write.
+      // Waiting for capacity timed out, so the replica misses the write.
       else this.heard(effect, undefined)
     })
   }
 
-  /** @param reply undefined: none came */
+  /** @param reply undefined if no reply arrived */
   private heard({ call, to, request: { ask } }: Calling, reply: Reply | undefined): void {
     const { plane } = this
     const now = this.time.now()
@@ -446,7 +483,10 @@ export class KeyValue implements Pick<Service, 'answer'> {
     if (ask.kind === 'write') this.tellTaken(to, ask.entry.key, reply?.answer)
   }
 
-  /** The reply of a replica, which may be this node; undefined where none comes. */
+  /**
+   * Sends a request to a replica, which may be this node. Resolves to undefined if no reply
+   * arrives.
+   */
   private replyTo(request: Request, timeout: Millis): Promise<Reply | undefined> {
     const { rpc, sight } = this.parts
     const body = requestBytes(request)
@@ -461,7 +501,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const { ticket, entry, origin, operation = 0 } = effect
     const taking = this.takings.get(operation)
     taking?.begin()
-    /** @param taken undefined: the store has failed */
+    /** @param taken undefined if the store failed */
     const over = (taken: WriteResult | undefined, why?: string): void => {
       this.act(this.plane.stored(ticket, taken !== undefined, this.time.now(), why, taken))
       taking?.end()
@@ -475,15 +515,21 @@ export class KeyValue implements Pick<Service, 'answer'> {
       .then(over, (error: unknown) => this.replace(effect, error).then(over, failed))
   }
 
-  /** Puts a write in the place of a damaged row, if it comes after that. @throws the same error, where it does not */
+  /**
+   * Overwrites a corrupt row with a write that is known to be newer.
+   * @throws the original error otherwise
+   */
   private async replace(effect: Writing, error: unknown): Promise<WriteResult> {
     const { entry } = effect
     const { versions } = this.parts
     if (!(error instanceof DamagedRow) || !this.mender.comesAfter(entry)) throw error
-    // The damaged row may have had a fencing token. Then the newer stamp does not decide.
+    // The corrupt row may have had a fencing token, in which case a newer timestamp does not
+    // decide.
     if (await versions.knowsGuards()) throw error
-    // Or a stamp from a clock that was ahead, under which the replicas that are down would hide this write.
-    // Asked earlier, the store would write down a bound that an older release does not raise.
+    // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
+    // on replicas that are now down. The store's latest timestamp is queried only once all replicas
+    // support it. Any earlier, the store would persist a bound that an older version would not
+    // maintain.
     const { millis } = this.plane.knowsMoments ? await versions.moment() : LAST_MOMENT
     if (millis < LAST_MOMENT.millis && millis > millisIn(entry.value) + ANSWER) throw error
     const taken = await versions.replace(entry.key, entry.value, effect.origin)
@@ -500,7 +546,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   private async read(ticket: Ticket, key: Uint8Array): Promise<void> {
     let value = await this.stored(key)
-    // Replicas that have all damaged a row would otherwise wait for each other to mend it.
+    // Do not wait for a restore that is already running: replicas on which the same row is corrupt
+    // would deadlock.
     if (value === 'damaged' && !this.mender.isMending(key)) {
       const how = await this.mender.mend(key).catch(() => 'lost')
       if (how === 'mended') value = await this.stored(key)
@@ -532,7 +579,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return isRestorableRemotely(second.value, this.record?.features ?? 0) ? second : first
   }
 
-  /** Sets the timer once for all calls in a turn of the event loop, because it looks at all operations. */
+  /** Updates the timer at most once per event-loop tick, because that scans all operations. */
   private armSoon(): void {
     if (this.arming) return
     this.arming = true
@@ -544,7 +591,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const { plane, time } = this
     const now = time.now()
     const at = Math.min(plane.wakeAt, plane.waits ? now + LOOK : Infinity)
-    // A timer that rings too early does no harm, and most operations end long before their deadline.
+    // Keep an earlier timer. Firing early is harmless, and most operations finish long before their
+    // deadline.
     const isSoonEnough = at < Infinity && this.ringsAt <= at
     if (this.closed || isSoonEnough) return
     this.disarm()
@@ -558,8 +606,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
 }
 
 /**
- * What a write waits for beside its outcome: the row is on the disk here, and sent to the other replicas. Otherwise
- * clients would write as fast as the fastest replicas, and the queues of the others would grow.
+ * Delays a write's response until the row is on the local disk and has been sent to all other
+ * replicas. Otherwise clients would write at the speed of the fastest replicas, and the queues of
+ * the others would grow.
  */
 class Taking {
   private left = 0
@@ -577,7 +626,10 @@ class Taking {
     if (--this.left === 0) this.wake()
   }
 
-  /** Resolves when it is over, or after so long. To be called once, while it is not over. */
+  /**
+   * Resolves when nothing is pending, or after the timeout. Call it at most once, and only while
+   * work is pending.
+   */
   over(millis: Millis, after: After): Promise<void> {
     return new Promise((resolve) => {
       const forget = after(millis, resolve)
@@ -589,12 +641,14 @@ class Taking {
   }
 }
 
-/** The memory that a write takes while it is under way; 0 for other requests. */
+/** Returns the approximate memory of an in-flight write; 0 for other commands. */
 function bytesOf(ask: Ask): number {
   return ask.kind === 'write' ? ask.entry.value.length + ask.entry.key.length + OVERHEAD : 0
 }
 
-/** Whether a replica needs the row no more: it has it, or the keyspace was dropped. */
+/**
+ * Whether a hinted replica no longer needs the row: it was delivered, or the keyspace was dropped.
+ */
 function isSettled(outcome: Outcome): boolean {
   if (outcome.kind !== 'failed') return true
   return outcome.trouble === 'no keyspace' && outcome.epoch > 0
@@ -604,7 +658,7 @@ function isFull(error: unknown): boolean {
   return error instanceof StorageError && error.trouble === 'full'
 }
 
-/** What the asker is told of a read or a bid that failed. */
+/** Maps a store error to the failure value that the replica state machine expects. */
 function troubleOf(error: unknown): 'full' | undefined {
   return isFull(error) ? 'full' : undefined
 }

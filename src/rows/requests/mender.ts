@@ -1,6 +1,6 @@
 /**
- * Mends rows that the disk of this node has damaged, with their values on the other replicas. A row that no
- * replica has stays unreadable until it is written again.
+ * Restores rows that are corrupt on this node's disk from the other replicas. A row that cannot be
+ * restored stays unreadable until it is overwritten.
  */
 import { readUtf8 } from '../../base/utf8.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
@@ -12,33 +12,39 @@ import { createFinding, type Finding } from '../../cluster/reports/finding.js'
 
 export interface MenderParts {
   readonly versions: Pick<VersionedStore, 'replace'>
-  /** Asks the other replicas for a row. */
+  /** Reads a row from the other replicas. */
   readonly learn: (key: Uint8Array) => Promise<Outcome>
   readonly warn: (text: string) => void
-  /** Epoch milliseconds, not below any stamp that this node has seen. */
+  /**
+   * Returns the time in epoch milliseconds, no earlier than any timestamp that this node has seen.
+   */
   readonly time: () => number
 }
 
-/** Rows that are named in the log; further ones are only counted. */
+/** Further corrupt rows are only counted. */
 const TOLD_MAX = 100
-/** Damaged rows that are remembered. Further ones are counted again each time they are found. */
+/** Beyond this limit, a corrupt row is counted again each time it is detected. */
 const KNOWN_MAX = 10_000
 
-/** A damaged row that is not mended yet. */
+/** A corrupt row that has not been restored yet. */
 interface Damage {
-  /** When it was found: epoch milliseconds. */
+  /** In epoch milliseconds. */
   readonly found: number
-  /** lost: no other replica can restore the row. */
+  /**
+   * `lost` means that the other replicas cannot restore the row; `whole` that it is intact again.
+   */
   state: 'damaged' | 'lost' | 'whole'
 }
 
 export class Mender {
-  /** Rows since the start that were found damaged, those of them that are whole again, and those that are lost. */
+  /**
+   * The numbers of rows found corrupt since the start, repaired since, and currently unrecoverable.
+   */
   readonly counts = { damaged: 0, mended: 0, lost: 0 }
-  /** Takes the findings of the doctor. */
+  /** Reports a finding to `murmur doctor`. */
   tell: (finding: Finding) => void = () => undefined
   private readonly parts: MenderParts
-  /** The rows that are being mended, by key; bounded by the callers that wait for them. */
+  /** In-flight restores by key; bounded by the waiting callers. */
   private readonly running = new Map<string, Promise<'mended' | 'lost'>>()
   /** By key; at most KNOWN_MAX. */
   private readonly known = new Map<string, Damage>()
@@ -51,19 +57,25 @@ export class Mender {
     return this.running.has(key.join())
   }
 
-  /** Whether a row is damaged, and no other replica can restore it. */
+  /** Whether a row is corrupt and the other replicas cannot restore it. */
   isLost(key: Uint8Array): boolean {
     return this.known.get(key.join())?.state === 'lost'
   }
 
-  /** Whether a write is newer than a damaged row in its place, which it may then overwrite. */
+  /**
+   * Whether a write is timestamped after its row was found corrupt, so that it may overwrite the
+   * row.
+   */
   comesAfter(entry: Entry): boolean {
     const found = this.known.get(entry.key.join())?.found
     const millis = readRow(entry)?.stamp.millis
     return found !== undefined && millis !== undefined && millis > found
   }
 
-  /** Mends a row, once for all callers. @throws {DamagedRow} when too many other replicas are down */
+  /**
+   * Restores a row. Concurrent callers share one attempt.
+   * @throws {DamagedRow} if too many other replicas are down
+   */
   mend(key: Uint8Array): Promise<'mended' | 'lost'> {
     const name = key.join()
     const held = this.running.get(name)
@@ -73,7 +85,7 @@ export class Mender {
     return begun
   }
 
-  /** A write has taken the place of a damaged row. */
+  /** Records that a write has replaced a corrupt row. */
   overwritten(key: Uint8Array): void {
     const damage = this.known.get(key.join())
     if (damage !== undefined) this.healed(key, damage, 'and has been overwritten')
@@ -106,7 +118,7 @@ export class Mender {
     )
   }
 
-  /** Counts a row once, though a client may have written it while it was being mended. */
+  /** Counts a row as repaired only once, even if a client overwrote it during the restore. */
   private healed(key: Uint8Array, damage: Damage, how: string): void {
     if (damage.state === 'whole') return
     this.counts.mended++
@@ -125,7 +137,10 @@ export class Mender {
 
 const LOST = 'and no other replica can restore it. It is unreadable until it is overwritten'
 
-/** The value to put in the place of a damaged row, null for none; undefined where that is not known. */
+/**
+ * Returns the value that replaces a corrupt row, null to delete it, or undefined if the value is
+ * unknown.
+ */
 function valueIn(outcome: Outcome): Uint8Array | null | undefined {
   if (outcome.kind === 'row') return outcome.value
   // The keyspace was dropped, so the row is not needed.

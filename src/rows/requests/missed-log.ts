@@ -1,6 +1,6 @@
 /**
- * Keeps the `Misses` of this agent on its disk, and publishes them as a fact. They change when a replica goes
- * down or comes back, not with each write.
+ * Persists which replicas missed writes from this agent, and publishes that as node metadata. The
+ * entries change when a replica goes down or comes back, not on every write.
  */
 import { Misses } from './misses.js'
 import { MISSED_FACT, missedFactBytes, type Missed } from '../../cluster/reports/missed-fact.js'
@@ -9,32 +9,37 @@ import type { RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { After } from '../../base/timers.js'
 
-/** Milliseconds before a write is tried again that the disk has refused. */
 const AGAIN = 10_000
 
-/** What the disk has of it. */
+/** The log as stored on disk. */
 export interface StoredMisses {
   readonly missed: readonly Missed[]
-  /** Written at a stop. Without it the process ended with hints on their way to the disk, which are lost. */
+  /**
+   * Set by a clean shutdown. If it is absent, the process may have lost hints that were not yet
+   * flushed.
+   */
   readonly stopped?: boolean
 }
 
 export interface MissedParts {
-  /** Replaces what the disk has; rejects where the disk refuses. */
+  /** Replaces the stored log. Rejects if the write fails. */
   readonly write: (stored: StoredMisses) => Promise<void>
   readonly after: After
-  /** Epoch milliseconds. */
+  /** Returns the time in epoch milliseconds. */
   readonly wall: () => number
 }
 
 export class MissedLog {
-  /** Replicas for which hints may have been lost when the last process ended; bounded by the members. */
+  /**
+   * Replicas whose hints may have been lost when the previous process ended; bounded by the
+   * members.
+   */
   readonly unsure: readonly HostId[]
   private readonly parts: MissedParts
   private readonly misses: Misses
   private command: (command: NodeCommand) => void = () => undefined
   private writing: Promise<void> | undefined
-  /** Whether something has changed since the write began. */
+  /** Whether the entries have changed since the current write began. */
   private stale = false
   private disarm: () => void = () => undefined
 
@@ -42,11 +47,11 @@ export class MissedLog {
     this.parts = parts
     this.misses = new Misses(missed)
     this.unsure = stopped ? [] : [...new Set(missed.map(({ hostId }) => hostId))]
-    // From now on hints may get lost again.
+    // Clear the clean-shutdown flag on disk, because this process may lose hints again.
     if (stopped && missed.length > 0) this.store()
   }
 
-  /** Resolves when the disk has what changed, or refuses it. */
+  /** Resolves when the pending write, if any, has succeeded or failed. */
   async written(): Promise<void> {
     await this.writing
   }
@@ -76,7 +81,7 @@ export class MissedLog {
     if (this.misses.hear(event, record, this.parts.wall())) this.changed()
   }
 
-  /** @param isSure whether all hints are on the disk */
+  /** @param isSure whether all hints are on disk, so that a clean shutdown can be recorded */
   async close(isSure = false): Promise<void> {
     await this.writing
     this.disarm()

@@ -1,8 +1,8 @@
 /**
- * Which replicas may have missed writes that this node coordinated. A replica that was down while
- * nothing was written to it has missed nothing. An entry ends once the replica has got what it
- * missed, by hints or by a movement that copied all its ranges anew, or when replica or keyspace
- * are gone.
+ * Tracks which replicas may have missed writes that this node coordinated. A replica that was down
+ * while nothing was written to it has missed nothing. An entry is removed once the replica has
+ * caught up, through hints or a movement that streamed all its ranges again, or when the replica or
+ * keyspace is gone.
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Missed } from '../../cluster/reports/missed-fact.js'
@@ -17,17 +17,17 @@ import {
 } from '../../cluster/record/record.js'
 import type { Answer } from './request.js'
 
-/** Shares of the ring are sums of fractions, and differ by rounding: by less than this. */
+/** Tolerance for rounding errors when ring ownership fractions are summed. */
 const SLACK = 1e-9
 
 export class Misses {
-  /** By replica and keyspace; bounded by the members and keyspaces of the record. */
+  /** By replica and keyspace; bounded by the members and keyspaces in the ring record. */
   private readonly held = new Map<string, Missed>()
-  /** When members that are down went down; bounded by the members. */
+  /** When each member that is down went down; bounded by the members. */
   private readonly downSince = new Map<HostId, number>()
   private record: RingRecord | undefined
   /**
-   * By movement, the epoch with which it began, if this node saw that; bounded by the movements.
+   * The epoch at which each movement began, if this node saw it begin; bounded by the movements.
    */
   private begun = new Map<string, number>()
 
@@ -39,7 +39,10 @@ export class Misses {
     return [...this.held.values()]
   }
 
-  /** A replica that is down did not take a write. @returns whether an entry has changed */
+  /**
+   * Records that a replica missed a write while it was down.
+   * @returns whether an entry changed
+   */
   missedWhileDown(hostId: HostId, keyspace: string, now: number): boolean {
     const found = this.held.get(keyOf({ hostId, keyspace }))
     const isAway = found !== undefined && found.since > 0
@@ -48,17 +51,17 @@ export class Misses {
   }
 
   /**
-   * A replica that is up lacks a write that was acknowledged, because it had another record than the
-   * coordinator.
+   * Records that a live replica missed an acknowledged write, for example because its ring record
+   * differed from the coordinator's.
    *
-   * @returns whether an entry has changed
+   * @returns whether an entry changed
    */
   missedWhileUp(hostId: HostId, keyspace: string, now: number): boolean {
     const since = this.held.get(keyOf({ hostId, keyspace }))?.since ?? 0
     return this.missed(hostId, keyspace, since, now)
   }
 
-  /** @param start `from` of the entry, if there was none before */
+  /** @param start the entry's `from` time, if the entry is new */
   private missed(hostId: HostId, keyspace: string, since: number, start: number): boolean {
     const key = keyOf({ hostId, keyspace })
     const epoch = this.record?.epoch ?? 0
@@ -73,7 +76,10 @@ export class Misses {
     this.downSince.set(hostId, now)
   }
 
-  /** The replica is up again, or took a write. @returns whether an entry has changed */
+  /**
+   * Records that a replica is up again or has accepted a write.
+   * @returns whether an entry changed
+   */
   back(hostId: HostId, now: number): boolean {
     this.downSince.delete(hostId)
     if (this.held.size === 0) return false
@@ -85,7 +91,10 @@ export class Misses {
     return away.length > 0
   }
 
-  /** All hints for the replica were played back. @returns whether an entry has ended */
+  /**
+   * Records that all hints for a replica were delivered.
+   * @returns whether an entry was removed
+   */
   filled(hostId: HostId): boolean {
     const over = this.all.filter((each) => each.hostId === hostId && each.hinted === true)
     for (const each of over) this.held.delete(keyOf(each))
@@ -93,9 +102,9 @@ export class Misses {
   }
 
   /**
-   * Takes an event of the node, and the record it acts on.
+   * Handles a node event, given the current ring record.
    *
-   * @returns whether an entry has changed
+   * @returns whether an entry changed
    */
   hear(event: NodeEvent, record: RingRecord | undefined, now: number): boolean {
     const isBack = event.kind === 'member.up' && this.back(event.member.hostId, now)
@@ -104,7 +113,10 @@ export class Misses {
     return isBack || isOver
   }
 
-  /** The node acts on this record. @returns whether an entry has ended by that */
+  /**
+   * Applies a new ring record, removing the entries that it resolves.
+   * @returns whether an entry was removed
+   */
   under(record: RingRecord): boolean {
     const { record: former } = this
     if (former?.epoch === record.epoch) return false
@@ -128,7 +140,10 @@ export class Misses {
     return over.length > 0
   }
 
-  /** Whether a movement that began after the last missed write has copied all its ranges anew. */
+  /**
+   * Whether a movement that began after the last missed write has streamed all of the replica's
+   * ranges again.
+   */
   private isCopied(missed: Missed, former: RingRecord, record: RingRecord): boolean {
     const keyspace = keyspaceLabelled(former, missed.keyspace)
     if (keyspace === undefined) return false
@@ -148,15 +163,15 @@ export class Misses {
 }
 
 /**
- * Answers that do not tell whether the replica lacks the row: the coordinator asks again, or a lock
- * keeps the client out.
+ * Responses that do not show a missed write: the coordinator retries, or the write was rightly
+ * rejected.
  */
 const SILENT: readonly Answer['kind'][] = ['stale', 'guarded', 'late', 'gone', 'open']
 
 /**
- * Whether a replica took a write that it was asked for; undefined: the answer does not tell.
+ * Whether a replica accepted a write; undefined if its response is inconclusive.
  *
- * @param answer undefined: none came
+ * @param answer undefined if no response arrived
  */
 export function tookWrite(answer: Answer | undefined): boolean | undefined {
   if (answer?.kind === 'written') return true

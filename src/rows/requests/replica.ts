@@ -1,13 +1,14 @@
 /**
- * One node as a replica: it passes requests to its store and answers them.
+ * The replica side of reads and writes: passes requests to the local store and sends the responses.
  *
- * The replica asks the fence about each request twice: before the store works on it, and again
- * before the answer. A write that reached the disk after its range has changed is not acknowledged,
- * for the new replica may have copied the range without it. A request under a newer record waits
- * until this node has fetched that record.
+ * The epoch fence is checked twice for each request: before the store handles it, and before the
+ * response. A write that reached the disk after its range changed is not acknowledged, because the
+ * new replica may have streamed the range without it. A request with a newer epoch waits until this
+ * node has fetched that ring record.
  *
- * After a start nobody knows yet whether the disk is an old copy, which lacks acknowledged writes. Requests wait for that too:
- * a write reaches the disk at once, but is only answered, and so counted, when the disk has proved to be the latest.
+ * After a start, the disk may be a stale one that lacks acknowledged writes. Requests wait until it
+ * is confirmed to be current. Writes are stored immediately, but acknowledged only after that
+ * confirmation.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -21,20 +22,26 @@ import { DAMAGED, type Answer, type Ask, type Behind, type Request } from './req
 import type { Entry } from '../storage.js'
 import { hasGuard, millisIn, type FenceToken, type Guard } from '../version.js'
 
-/** The ring as a replica needs it. */
+/** The replica's view of the ring. */
 export interface RingAccess {
-  /** The records held, newest last. */
+  /** The node's ring records, newest last. */
   readonly history: readonly RingRecord[]
-  /** Whether its disk is known to be the latest, and no old copy that lacks acknowledged writes. */
+  /**
+   * Whether the disk is confirmed to be current, rather than a stale one that lacks acknowledged
+   * writes.
+   */
   readonly trusted: boolean
-  /** Judges a request in place of the fence. */
+  /** Overrides the epoch fence. */
   rule?(request: Request): Ruling
 }
 
-/** The answer of a store to a read; null: no such row; full: its disk has no room; undefined: it failed otherwise. */
+/**
+ * The result of a store read: the encoded version, null if the row does not exist, `damaged` if it
+ * is corrupt, `full` if the disk is full, or undefined for any other failure.
+ */
 export type Found = Uint8Array | null | 'damaged' | 'full' | undefined
 
-/** To be merged into the store as `VersionedStore.put` does; `stored` follows. */
+/** The host must merge the entry into the store like `VersionedStore.put`, then call `stored`. */
 export interface StoreWrite {
   readonly kind: 'write'
   readonly ticket: Ticket
@@ -42,18 +49,21 @@ export interface StoreWrite {
   readonly origin: Origin
 }
 
-/** What a store is asked, besides to write. */
+/** A store operation other than a write. */
 export type StoreQuestion =
-  /** `found` follows. */
+  /** The host must read the row, then call `found`. */
   | { readonly kind: 'read'; readonly ticket: Ticket; readonly key: Uint8Array }
-  /** The token of a lock, to be kept with the row as `VersionedStore.bid` does; `found` follows with the row as it is then. */
+  /**
+   * The host must record the fencing token like `VersionedStore.bid`, then call `found` with the
+   * resulting row.
+   */
   | {
       readonly kind: 'bid'
       readonly ticket: Ticket
       readonly key: Uint8Array
       readonly bid: FenceToken
     }
-  /** `timed` follows. */
+  /** The host must read the store's latest timestamp, then call `timed`. */
   | { readonly kind: 'moment'; readonly ticket: Ticket }
 
 export type ReplicaEffect<Caller> =
@@ -62,16 +72,20 @@ export type ReplicaEffect<Caller> =
   | { readonly kind: 'reply'; readonly to: Caller; readonly answer: Answer }
   | Behind
 
-/** Requests that wait for a record; further ones are refused, which bounds the memory. */
+/**
+ * Limits the requests waiting for a ring record or disk confirmation. Further ones are rejected, to
+ * bound memory.
+ */
 const HELD_MAX = 4096
-/** Requests that the store works on; further ones are refused, which bounds the memory. */
+/** Limits the requests in flight in the store. Further ones are rejected, to bound memory. */
 const BUSY_MAX = 16_384
-/** How long a request waits for a record; to fetch one from its coordinator takes far less. */
+/** How long a request may be held. Fetching a ring record from its coordinator takes far less. */
 const HELD_FOR: Millis = 2000
 
 /**
- * No write is under way for so long. Where the version in its place is later by more, that was not written meanwhile:
- * the clock that stamped it was ahead, and the coordinator has not heard of it.
+ * No write stays in flight this long. A stored version that is later than the write by more than
+ * this was not written concurrently: it came from a fast clock that the coordinator has not
+ * observed.
  */
 const LONGEST: Millis = 60_000
 
@@ -79,25 +93,25 @@ interface Waiting<Caller> {
   readonly caller: Caller
   readonly request: Request
   readonly until: Millis
-  /** The store has taken the write while the disk could not be relied on yet. */
+  /** The write was stored while the disk was still unconfirmed. */
   readonly isStored?: true
 }
 
-/** A request that the fence has let through to the store. */
+/** A request that has passed the epoch fence and is in the store. */
 interface Working<Caller> extends Waiting<Caller> {
-  /** The newest record by then. */
+  /** The newest ring record when the request was admitted. */
   readonly under: RingRecord | undefined
 }
 
 export class Replica<Caller> {
   private readonly self: HostId
   private readonly ring: RingAccess
-  /** Requests that wait for a record, or for proof that the disk is the latest; bounded: HELD_MAX. */
+  /** Requests waiting for a ring record or for disk confirmation; bounded by `HELD_MAX`. */
   private held: Waiting<Caller>[] = []
-  /** Requests that the store works on; bounded: BUSY_MAX. */
+  /** Bounded by `BUSY_MAX`. */
   private readonly busy = new Map<Ticket, Working<Caller>>()
   private tickets: Ticket = 0
-  /** Bounded by what one step causes. */
+  /** Bounded by the effects of one step. */
   private effects: ReplicaEffect<Caller>[] = []
 
   constructor(self: HostId, ring: RingAccess) {
@@ -109,12 +123,12 @@ export class Replica<Caller> {
     return this.held.reduce((earliest, { until }) => Math.min(earliest, until), NEVER)
   }
 
-  /** Whether requests wait for a record: then `work` is to be called for each new one. */
+  /** If true, the caller must call `work` for each new ring record. */
   get waits(): boolean {
     return this.held.length > 0
   }
 
-  /** Whether the fence lets a request through, and the store may be relied on. */
+  /** Whether the disk is confirmed and the request passes the epoch fence. */
   serves(request: Request): boolean {
     return this.ring.trusted && this.rule(request).kind === 'serve'
   }
@@ -125,9 +139,10 @@ export class Replica<Caller> {
   }
 
   /**
-   * The store has judged a version, and written what follows from that.
+   * Handles the result of a store write.
    *
-   * @param ahead the stamp of the version that the store kept instead, if that is too far ahead, see `Answer`
+   * @param ahead the timestamp of the newer version that the store kept instead, if it is too far
+   *   ahead for clocks to follow
    */
   written(ticket: Ticket, taken: WriteResult, ahead?: Moment): readonly ReplicaEffect<Caller>[] {
     if (taken.kind !== 'written') return this.done(ticket, taken)
@@ -138,7 +153,10 @@ export class Replica<Caller> {
     return this.done(ticket, refusal ?? { kind: 'written', ...(ahead && { ahead }) })
   }
 
-  /** The store could not write. @param why in the words that the client reads */
+  /**
+   * Handles a failed store write.
+   * @param why the reason shown to the client
+   */
   failed(ticket: Ticket, why = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
     return this.done(ticket, refused(why))
   }
@@ -148,7 +166,8 @@ export class Replica<Caller> {
     if (value === 'full') return this.done(ticket, refused('disk is full'))
     if (value === 'damaged') return this.done(ticket, refused(DAMAGED))
     const guarded = value === null ? undefined : this.guarded(ticket, value)
-    // A host of the library keeps the token of a holder's write as a bid.
+    // A library host handles a lock holder's write as a token presentation, so its result arrives
+    // here.
     const isWrite = this.busy.get(ticket)?.request.ask.kind === 'write'
     return this.done(ticket, guarded ?? (isWrite ? { kind: 'open' } : { kind: 'row', value }))
   }
@@ -194,7 +213,7 @@ export class Replica<Caller> {
     return ring.rule ? ring.rule(request) : rule(request, this.self, ring.history)
   }
 
-  /** The answer to a request that the guard of the row refuses; undefined if the guard lets it pass. */
+  /** Returns the rejection if the row's fence blocks the request, and undefined otherwise. */
   private guarded(ticket: Ticket, held: Uint8Array): Answer | undefined {
     const ask = this.busy.get(ticket)?.request.ask
     const guard = ask && refusalOf(ask, held)
@@ -202,8 +221,9 @@ export class Replica<Caller> {
   }
 
   /**
-   * The answer to a new write that a version of the row hides, whose clock was ahead: the write needs a later stamp.
-   * Undefined if the version is only newer. From level 4 on it always is, for coordinators ask before they stamp.
+   * Rejects a new write as late if it is hidden by a version from a fast clock, so that it gets a
+   * later timestamp. Returns undefined if the stored version is merely newer. From feature level 4
+   * that is always so, because coordinators read the latest timestamp first.
    */
   private hidden(ticket: Ticket, held: Uint8Array): Answer | undefined {
     const { request, under } = this.busy.get(ticket) ?? {}
@@ -220,7 +240,8 @@ export class Replica<Caller> {
     const waiting = this.busy.get(ticket)
     if (waiting === undefined) return []
     this.busy.delete(ticket)
-    // The fence may refuse the answer too: a newer record may have moved the range, or banned the coordinator.
+    // Recheck the epoch fence: a newer ring record may have moved the range or banned the
+    // coordinator.
     const isSame = this.ring.rule === undefined && waiting.under === this.newest
     const ruling = isSame ? SERVE : this.rule(waiting.request)
     const isServed = ruling.kind === 'serve' || ruling.kind === 'behind'
@@ -251,7 +272,7 @@ export class Replica<Caller> {
 
 const SERVE: Ruling = { kind: 'serve' }
 
-/** What the store is to do for a request. Written out, for spreading costs more than all else here. */
+/** Creates the store effect for a command. Avoids object spread, which would dominate the cost. */
 function taskOf<Caller>(
   ask: Ask,
   ticket: Ticket,
@@ -268,11 +289,13 @@ function originOf({ repairs, follows }: Extract<Ask, { kind: 'write' }>): Origin
   return follows === true ? 'holder' : 'client'
 }
 
-/** An engine that is away or has too few descriptors fails too, with a disk that is well. */
+/**
+ * Does not blame the disk, because an engine can also be unreachable or out of file descriptors.
+ */
 const STORE_FAILED = 'storage error'
 const DISTRUST = 'a majority of the ring voters has not yet confirmed that its disk is current'
 
-/** The guard that refuses a request; reads and repairs pass every guard. */
+/** Returns the row fence that rejects a command, if any. Reads and repairs always pass. */
 function refusalOf(ask: Ask, held: Uint8Array): Guard | undefined {
   if (ask.kind === 'bid') return refusal(held, ask.bid)
   const isFree = ask.kind !== 'write' || ask.repairs === true

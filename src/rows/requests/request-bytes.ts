@@ -1,4 +1,7 @@
-/** Requests and replies of the data plane as bytes and back. Unreadable bytes give undefined. */
+/**
+ * Wire formats of the requests from coordinators to replicas, and of their replies. Decoders return
+ * undefined for malformed input.
+ */
 import {
   as,
   blob,
@@ -21,18 +24,24 @@ import { FenceToken, Guard } from '../version.js'
 
 /** The first byte of every request and reply. */
 const VERSION = 2
-/** First size of a buffer beside key and value: for epoch, stamps and two host ids. */
+/**
+ * Initial buffer space for the epoch, timestamps and two host IDs, in addition to the key and
+ * value.
+ */
 const HEAD_BYTES = 64
-/** The longest reason of a refusal; a longer one is cut. */
+/** A longer rejection reason is truncated. */
 const WHY_BYTES = 1024
-/** First size of a buffer for a bid: the name of a lock has up to 255 bytes. */
+/** Initial buffer space for a fencing token, whose lock name has up to 255 bytes. */
 const BID_BYTES = 512
 
 const key = blob(KEY_BYTES)
 const NO_KEY = new Uint8Array()
 export const entry = struct({ key, value: blob(VALUE_BYTES) })
 
-/** Members of feature level 1 know `write` and `read` only, and those below 4 neither `follow` nor `moment`. */
+/**
+ * Agents at feature level 1 know only `write` and `read`. Agents below level 4 do not know `follow`
+ * and `moment`.
+ */
 const asks = union(
   {
     write: { entry },
@@ -60,7 +69,10 @@ const ask = as(
 )
 const Asked = headed([VERSION], struct({ epoch: varint, by: hostId, to: hostId, ask }))
 
-/** Members of feature level 1 know the answers before `guarded` only, and those below 4 the ones before `open`. */
+/**
+ * Agents at feature level 1 know only the variants before `guarded`, and agents below level 4 only
+ * those before `open`.
+ */
 const answers = union(
   {
     written: {},
@@ -88,9 +100,8 @@ const answer = as(
 )
 const Replied = headed([VERSION], struct({ moment: struct({ millis: u48, counter: u16 }), answer }))
 
-/** The most rows that one question brings to a replica. */
 export const ROWS_MAX = 4096
-/** The lengths of a key and a value take no more. */
+/** The two length prefixes of a key and a value together. */
 const LENGTHS = 8
 
 const Batched = headed(
@@ -109,24 +120,24 @@ const BatchReplied = headed(
   }),
 )
 
-/** A request as it travels. */
+/** Encodes a coordinator's request to a replica. */
 export function requestBytes(request: Request): Uint8Array {
   return encoded(Asked, request, HEAD_BYTES + roomFor(request.ask))
 }
 
-/** The request in these bytes, or undefined where they hold none. */
+/** Decodes a request. Returns undefined if it is malformed. */
 export function readRequest(bytes: Uint8Array): Request | undefined {
   return parse(Asked, bytes)
 }
 
-/** A reply as it travels. */
+/** Encodes a replica's reply. */
 export function replyBytes(reply: Reply): Uint8Array {
   const { answer: said } = reply
   const value = said.kind === 'row' ? (said.value?.length ?? 0) : WHY_BYTES
   return encoded(Replied, reply, HEAD_BYTES + value)
 }
 
-/** The reply in these bytes, or undefined where they hold none. */
+/** Decodes a reply. Returns undefined if it is malformed. */
 export function readReply(bytes: Uint8Array): Reply | undefined {
   return parse(Replied, bytes)
 }

@@ -1,18 +1,18 @@
-/** The requests of coordinators to replicas, and the answers. */
+/** The requests that coordinators send to replicas, and their responses. */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Moment } from '../hybrid-clock.js'
 import type { Entry } from '../storage.js'
 import type { FenceToken, Guard } from '../version.js'
 
-/** What a replica is to do with a row. */
+/** The operation that a coordinator requests from a replica. */
 export type Ask =
   /**
-   * To keep the newer of this version and its own.
+   * Store this version unless the replica has a newer one.
    *
-   * @param repairs a copy of what another replica holds, which no lock keeps out
-   * @param follows the replica takes the write only where the lock whose token it shows guards the row already.
-   *   Elsewhere it keeps the token, as of a `bid`
+   * `repairs` marks a version copied from another replica, which bypasses row fences. With
+   * `follows`, the replica stores the write only if the write's lock already guards the row;
+   * otherwise it records only the fencing token, as for a `bid`.
    */
   | {
       readonly kind: 'write'
@@ -20,72 +20,86 @@ export type Ask =
       readonly repairs?: true
       readonly follows?: true
     }
-  /** To return its version. @param key the storage key, as `rowKey` makes it */
+  /** Return the stored version. `key` is the storage key, as built by `rowKey`. */
   | { readonly kind: 'read'; readonly key: Uint8Array }
-  /** To refuse lower tokens of the lock from now on, and return its version. */
+  /**
+   * Present a fencing token: reject lower tokens of the lock from now on, and return the stored
+   * version.
+   */
   | { readonly kind: 'bid'; readonly key: Uint8Array; readonly bid: FenceToken }
   /**
-   * To say how late the stamps are that it has taken, of all rows.
-   *
-   * @param key the row for which the coordinator asks; replicas are not told
+   * Return the latest timestamp of any row in the store. `key` only selects the replicas, and is
+   * not sent to them.
    */
   | { readonly kind: 'moment'; readonly key: Uint8Array }
 
-/** An `Ask` with what the fence of the replica needs to judge it. */
+/** A command, together with the fields that the replica's epoch fence checks. */
 export interface Request {
-  /** The epoch of the record by which the coordinator chose the replicas. */
+  /** The epoch of the ring record from which the coordinator chose the replicas. */
   readonly epoch: number
   /** The coordinator. */
   readonly by: HostId
-  /** The replica that is meant: another node may live at its address by now. */
+  /** The intended replica. Another node may have taken over its address. */
   readonly to: HostId
   readonly ask: Ask
 }
 
-/** The node beside the data plane is to fetch the record of this epoch, which `by` holds. */
+/** Instructs the local node to fetch the ring record of this epoch from the node `by`. */
 export interface Behind {
   readonly kind: 'behind'
   readonly epoch: number
   readonly by: HostId
 }
 
-/** Many rows for one replica to write. The other fields are those of `Request`. */
+/** Many rows for one replica to write. The other fields are as in `Request`. */
 export interface Batch extends Omit<Request, 'ask'> {
   readonly entries: readonly Entry[]
 }
 
 export interface BatchReply {
-  /** As that of `Reply`. */
+  /** The replica's clock time, for the coordinator's clock to follow. */
   readonly moment: Moment
-  /** The places of the rows that the replica has not taken. */
+  /** The indexes of the rows that the replica rejected. */
   readonly refused: ReadonlySet<number>
 }
 
-/** What a replica answers to a request. */
+/** A replica's response to a command. */
 export type Answer =
   /**
-   * The write, or a newer version of the row, is on the disk.
-   *
-   * @param ahead the stamp of that newer version, if it is too far ahead for clocks to follow. It
-   *   travels as the moment of the reply
+   * The write, or a newer version of the row, is durable. `ahead` is that newer version's
+   * timestamp, if it is too far ahead for clocks to follow; it is sent in the reply's `moment`
+   * field.
    */
   | { readonly kind: 'written'; readonly ahead?: Moment }
-  /** The stored version of the row; null: there is none, not even a tombstone. */
+  /** The stored version of the row; null if there is none, not even a tombstone. */
   | { readonly kind: 'row'; readonly value: Uint8Array | null }
-  /**
-   * STALE_RING: the range has changed since the epoch of the request; this replica is at `epoch`.
-   */
+  /** STALE_RING: the range has changed since the request's epoch. `epoch` is this replica's. */
   | { readonly kind: 'stale'; readonly epoch: number }
   | { readonly kind: 'refused'; readonly why: string }
-  /** A lock guards the row; the client showed no token, a lower one, or that of another lock. */
+  /**
+   * A lock guards the row, and the client presented no fencing token, a lower one, or another
+   * lock's.
+   */
   | { readonly kind: 'guarded'; readonly guard: Guard }
-  /** The lock that the write was to follow does not guard the row yet: the replica refuses lower tokens from now on. */
+  /**
+   * The write's lock does not guard the row yet. The replica recorded only the token, and rejects
+   * lower ones from now on.
+   */
   | { readonly kind: 'open' }
-  /** No stamp that the replica has taken is later; LAST_MOMENT where it does not know. */
+  /**
+   * At least as late as every timestamp that the replica has stored; `LAST_MOMENT` if that is
+   * unknown.
+   */
   | { readonly kind: 'moment'; readonly latest: Moment }
-  /** The replica has promised to take no new write stamped up to then, and takes a later one. */
+  /**
+   * The write is at or below the replica's write barrier, `upTo`. It can be retried with a later
+   * timestamp.
+   */
   | { readonly kind: 'late'; readonly upTo: Millis }
-  /** A copy is refused: all replicas had deleted the row, and have dropped its tombstone since. */
+  /**
+   * A repair is rejected because all replicas had deleted the row and have since purged its
+   * tombstone.
+   */
   | { readonly kind: 'gone' }
 
 /**
@@ -99,15 +113,13 @@ export function describeRejection(why: string): string {
   return why === DAMAGED ? 'the row is corrupt on its disk' : why
 }
 
-/**
- * An answer with the latest stamp that the replica has seen, for the coordinator's clock to follow.
- */
+/** A response together with the replica's clock time, for the coordinator's clock to follow. */
 export interface Reply {
   readonly answer: Answer
   readonly moment: Moment
 }
 
-/** The storage key of the row that is asked for. */
+/** Returns the storage key of the row that a command refers to. */
 export function keyOf(ask: Ask): Uint8Array {
   return ask.kind === 'write' ? ask.entry.key : ask.key
 }

@@ -1,17 +1,21 @@
 /**
- * One question at a time to each replica for all who ask the same: who comes while it is on its way shares the next one, for an
- * answer counts only if the question was sent afterwards. So the questions do not grow with the clients.
+ * Coalesces identical requests to a replica, so that their number does not grow with the number of
+ * clients. Callers that arrive while a request is in flight share the next one, because a response
+ * is valid for a caller only if the request was sent after that caller arrived.
  */
 import type { Millis } from '../../base/machine.js'
 import { inTime, type After } from '../../base/timers.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Reply, Request } from './request.js'
 
-/** The next question does not wait any longer for the answer to the last one. */
+/** The next request waits at most this long for the response to the previous one. */
 const PATIENCE: Millis = 50
 
 interface Line {
-  /** Resolves when the last question is answered, or has taken PATIENCE; undefined: none is on its way. */
+  /**
+   * Resolves when the last request completes or has taken `PATIENCE`. Undefined if none is in
+   * flight.
+   */
   last: Promise<unknown> | undefined
   next: { readonly epoch: number; readonly reply: Promise<Reply | undefined> } | undefined
 }
@@ -19,7 +23,7 @@ interface Line {
 export class SharedQuestions {
   private readonly send: (request: Request) => Promise<Reply | undefined>
   private readonly after: After
-  /** Bounded by the members that were asked. */
+  /** Bounded by the members contacted. */
   private readonly lines = new Map<HostId, Line>()
 
   constructor(send: (request: Request) => Promise<Reply | undefined>, after: After) {
@@ -27,7 +31,10 @@ export class SharedQuestions {
     this.after = after
   }
 
-  /** @param request names no row, so it is the same for all who ask under one epoch */
+  /**
+   * Sends a request, or joins the queued one.
+   * @param request must name no row, so that it is identical for all callers with the same epoch
+   */
   ask(request: Request): Promise<Reply | undefined> {
     const { to, epoch } = request
     const line = this.lines.get(to) ?? { last: undefined, next: undefined }

@@ -1,16 +1,21 @@
 /**
- * The steps of a client's request. A read is one step. A write takes two, as in the register of Attiya, Bar-Noy and Dolev with
- * many writers (Lynch and Shvartsman, 1997): it learns how late the stamps of a majority are, is stamped later, and is sent to
- * all replicas. So it wins over whatever was acknowledged or read before, whoever wrote that, and by whatever clock. It keeps
- * this one stamp: under a second one it could come back after another client's write.
+ * The steps of a client's request. A read takes one step. A write takes two, as in the multi-writer
+ * ABD register (Attiya, Bar-Noy and Dolev; Lynch and Shvartsman, 1997): it reads the latest
+ * timestamp from a majority, then sends the value to all replicas with a later timestamp. It thus
+ * supersedes everything acknowledged or read before, regardless of the writer or its clock. A write
+ * keeps its timestamp across retries, because with a second one it could reappear after another
+ * client's write.
  *
- * - Replicas say how late their stamps are without being told the row, so one question serves all writes that wait. Where a
- *   stamp is too far in the future for clocks to follow, or an older release is among the replicas, the row itself is read.
- * - A lock guards the row. A write with its token is refused by replicas that know a higher one, or another lock. Replicas
- *   that know no lock of the row keep the token of the first such write alone, and refuse others from then on (a bid): once
- *   a majority has it, the write is sent again, and taken. Of two locks that come one after the other only the first gets the row.
- * - The first read under each token is such a bid too. It then writes again, under the token, what it has found: so no write
- *   of a former holder that only some replicas have can come to light later.
+ * - Unlike in ABD, replicas report their latest timestamp over all rows, so concurrent writes to
+ *   different keys share one query. If that timestamp is too far ahead to follow, or a replica runs
+ *   an older version, the row itself is read.
+ * - A fenced write is rejected by replicas that know a higher token or another lock. A replica that
+ *   knows no lock for the row records only the token (a `bid`), and rejects others from then on.
+ *   Once a majority has the token, the write is resent and accepted. Of two successive locks, only
+ *   the first gets the row.
+ * - The first read under each token also presents the token, and then rewrites the value that it
+ *   found under that token. A former holder's write that reached only some replicas therefore
+ *   cannot surface later.
  * - With several datacenters, some of these steps need more replicas: see `datacenter-fencing.ts`.
  */
 import type { Level } from '../../base/level.js'
@@ -36,27 +41,29 @@ import type { Entry } from '../storage.js'
 type RowOutcome = Extract<Outcome, { kind: 'row' }>
 
 /**
- * Yields one operation after the other, is given the outcome of each, and returns what the client is told. The deadline of the
- * client ends it wherever it is.
+ * Yields one operation at a time, receives each outcome, and returns the outcome for the client.
+ * The client's deadline may end it at any step.
  */
 export type RequestSteps = Generator<Operation, Outcome, Outcome>
 
-/** The stamps that a request needs, from the clock of its coordinator. */
+/** Supplies a request with timestamps from the coordinator's clock. */
 export interface Stamps {
   /**
-   * Stamps the client's write, later than a moment and than all that the clock has seen.
+   * Encodes the client's write with a timestamp later than `after` and than anything that the clock
+   * has observed.
    *
-   * @param isOfRow the moment is that of a version of the row. Otherwise it may be too far ahead to be followed: undefined
+   * @param isOfRow whether `after` comes from a version of this row. If not, and it is too far
+   *   ahead to follow, the result is undefined
    */
   stamped(after: Moment, isOfRow: boolean): Entry | undefined
-  /** For a bid. */
+  /** Returns a timestamp for presenting a fencing token. */
   next(): Stamp
 }
 
 export interface RowTarget {
   readonly level: Level
   readonly key: Uint8Array
-  /** The token that the client shows; null: none. */
+  /** The fencing token that the client presents, or null. */
   readonly fence: Fence | null
   /** Whether the rules of `datacenter-fencing.ts` apply. */
   readonly fencesDatacenters?: boolean
@@ -75,7 +82,7 @@ export function createTarget(
   return { level, key, fence, fencesDatacenters, spansDatacenters: spans }
 }
 
-/** A write cannot win over the stored version, for that has the greatest stamp possible. */
+/** The write cannot supersede the stored version, which has the highest possible timestamp. */
 const NO_LATER_STAMP: Outcome = {
   kind: 'failed',
   trouble: 'refused',
@@ -84,13 +91,17 @@ const NO_LATER_STAMP: Outcome = {
   said: ['the row already has the highest possible timestamp'],
 }
 
-/** The client has to look at the row before it writes again. */
+/**
+ * The outcome of the first attempt can no longer be determined. The client must read the row before
+ * writing again.
+ */
 const FORGOTTEN: Outcome = { ...NO_LATER_STAMP, trouble: 'forgotten', said: [] }
 
 /**
- * @param knowsMoments whether all replicas can say how late their stamps are
- * @param tried the write, if it is stamped already because replicas may have it
- * @param repeats the client has tried it before, and does not know what came of it
+ * The steps of a write.
+ * @param knowsMoments whether all replicas can report their latest timestamp
+ * @param tried the already timestamped write, if replicas may have stored it
+ * @param repeats whether the client is retrying a write whose outcome it does not know
  */
 export function* writing(
   target: RowTarget,
@@ -101,7 +112,10 @@ export function* writing(
 ): RequestSteps {
   const { key, fence } = target
   let entry = tried
-  /** As late as any version that a damaged copy can have had, as far as the replicas know. */
+  /**
+   * An upper bound, as far as the replicas know, on any version that a corrupt replica may have
+   * had.
+   */
   let latest = NO_MOMENT
   if (entry === undefined && knowsMoments) {
     const said = yield operation(target, { kind: 'moment', key })
@@ -109,7 +123,8 @@ export function* writing(
     entry = stamps.stamped(said.latest, false)
     if (said.latest.millis < LAST_MOMENT.millis) latest = said.latest
   }
-  // Below level 4 replicas refuse a write as late if another one has followed it after a minute.
+  // Below feature level 4, replicas reject a write as late if the row has a version more than a
+  // minute newer. A retry therefore reads the row first.
   let isRead = !knowsMoments && repeats && fence === null
   let isReady = knowsMoments || (fence === null && !repeats)
   let follows = fence !== null
@@ -120,7 +135,7 @@ export function* writing(
   let isEscalated = isLocal && entry !== undefined && hasGuard(entry.value)
   for (;;) {
     if (entry === undefined || !isReady) {
-      // A look, unlike a read, does not leave what it finds on a majority.
+      // With `looks` there is no read repair, so the result may not end up on a majority.
       const read = operation(target, { kind: 'read', key })
       const found = yield* runStep(target, isRead ? read : { ...read, looks: true }, isEscalated)
       if (found.kind !== 'row') {
@@ -162,15 +177,16 @@ export function* writing(
     if (sent.kind !== 'failed') return sent
     const { late, doubt = false } = sent
     if (late !== undefined && !isSpread && doubt) {
-      // A replica that was away while the clocks were wrong lacks the promise of the others, and takes every write first.
-      // The stamp must stay then. A read brings the version to the others as a copy, and they confirm what they hold.
+      // A replica that was down while clocks were wrong lacks the others' write barrier, and may
+      // have accepted the write. The timestamp must then stay. A read spreads the version to the
+      // other replicas as a repair, after which they acknowledge the resent write.
       isSpread = true
       const found = yield readOfAll(key)
       if (found.kind !== 'row') yield operation(target, { kind: 'read', key })
       continue
     }
     if (late !== undefined && !isSpread) {
-      // The replicas have promised a round of repair to take no new write of that time.
+      // The timestamp is below the replicas' write barrier, so the write needs a later one.
       if (repeats && fence === null) {
         const found = yield operation(target, { kind: 'read', key })
         if (found.kind !== 'row') {
@@ -178,7 +194,8 @@ export function* writing(
           continue
         }
         const held = heldIn(found)
-        // The first try may have been done, and the tombstone of a later deletion be dropped by now.
+        // The first attempt may have succeeded, and the tombstone of a later deletion may have been
+        // purged since.
         if (held === undefined) return FORGOTTEN
         if (isOver(entry, held)) return yield* doneBy(target, entry, found)
       }
@@ -187,7 +204,8 @@ export function* writing(
       continue
     }
     if (!isPassing(sent, fence)) return sent
-    // Under the guard of a later holder it would win over what that holder has done since some replica took it.
+    // Some replica may have stored this write. Resent under a later holder's fence, it would
+    // supersede what that holder has done since.
     if (doubt && fence === null && hasGuard(entry.value)) return { ...sent, trouble: 'refused' }
     isEscalated = isLocal
     isReady = false
@@ -211,12 +229,14 @@ export function* reading(target: RowTarget, stamps: Pick<Stamps, 'next'>): Reque
     if (shown.kind === 'row') {
       const still = refusedBy(shown, fence)
       if (still !== undefined || shown.value === null) return still ?? shown
-      // Replicas drop tombstones, so the bid may have missed one that the read has found.
+      // Merge both results: the token presentation may have missed a tombstone that was purged
+      // after the read found it.
       const newest = joined(shown.value, found.value ?? shown.value)
       const held = readVersion(newest)
       if (held === undefined) return shown
       if (isUnread(held, heldIn(found))) {
-        // An old disk may have brought it back. As a copy it is refused then, and a read that asks that disk deletes it.
+        // A stale disk may have resurrected this value. If so, replicas reject it as a repair, and
+        // a read that includes that disk deletes it.
         const entry = { key, value: newest }
         const given = yield operation(target, { kind: 'write', entry, repairs: true })
         if (given.kind === 'written') continue
@@ -232,7 +252,7 @@ export function* reading(target: RowTarget, stamps: Pick<Stamps, 'next'>): Reque
   }
 }
 
-/** A request that one operation answers. */
+/** A request that consists of a single operation. */
 export function* asking(wanted: Operation): RequestSteps {
   return yield wanted
 }
@@ -245,7 +265,7 @@ function readOfAll(key: Uint8Array): Operation {
   return { level: 'ALL', ask: { kind: 'read', key } }
 }
 
-// Rows that a lock guards.
+// ---- Fenced rows ----
 
 /** Presents a token for a row that has no guarded version yet. */
 function* presentFirstToken(
@@ -281,7 +301,10 @@ function heldIn(outcome: Outcome): Version | undefined {
   return outcome.kind === 'row' && outcome.value !== null ? readVersion(outcome.value) : undefined
 }
 
-/** The refusal by the lock that guards a row, unless the client holds it, or nobody does. */
+/**
+ * Returns a failure if the row's fence rejects the client. There is none if the client holds the
+ * lock, or presents no token for a released row.
+ */
 function refusedBy(found: Outcome, fence: Fence | null): Outcome | undefined {
   const value = found.kind === 'row' ? found.value : null
   const guard = value === null ? undefined : refusal(value, fence ?? undefined)
@@ -289,13 +312,18 @@ function refusedBy(found: Outcome, fence: Fence | null): Outcome | undefined {
   return { kind: 'failed', trouble: 'guarded', epoch: 0, short: [], said: [], guard }
 }
 
-/** Whether a bid has found a value without a guard that the read before it has not. */
+/**
+ * Whether presenting the token revealed an unfenced value that the preceding read did not return.
+ */
 function isUnread(held: Version, read: Version | undefined): boolean {
   if (held.guard !== undefined || held.value === null) return false
   return read === undefined || compareStamps(held.stamp, read.stamp) !== 0
 }
 
-/** Whether a majority holds the row under this very token, so that a read needs no bid. */
+/**
+ * Whether a majority already holds the row under this exact token, so that a read need not present
+ * it.
+ */
 function isEnough(
   { repaired }: RowOutcome,
   held: Version | undefined,
@@ -305,13 +333,18 @@ function isEnough(
   return isHeld && held.bid === undefined && repaired.length === 0
 }
 
-/** Whether a write was done and followed by others, or counts as done just before them. */
+/**
+ * Whether the stored version is this write or a later one. Either way the write counts as applied.
+ */
 function isOver({ value }: Entry, held: Version): boolean {
   const stamp = readVersion(value)?.stamp
   return stamp !== undefined && compareStamps(stamp, held.stamp) <= 0
 }
 
-/** The end of a write that a read has found to be over. The replicas that it did not ask get the row, or are noted to lack it. */
+/**
+ * Completes a write that a read found to be applied or superseded. Sends the row to all replicas,
+ * so that those not read either receive it or are recorded as having missed it.
+ */
 function* doneBy(
   target: RowTarget,
   { key, value: version }: Entry,
@@ -324,13 +357,19 @@ function* doneBy(
   return { kind: 'written', missed, attempts, epoch, version }
 }
 
-/** The same write under the guard of a row whose holder has deleted it, so that anybody may write it. */
+/**
+ * Re-encodes a write with the fence of a released row, which any client may write because its lock
+ * holder deleted it.
+ */
 function guarded({ key, value }: Entry, guard: Guard): Entry {
   const version = readVersion(value)
   return { key, value: version === undefined ? value : versionBytes({ ...version, guard }) }
 }
 
-/** The row as the holder of the lock found it, to be written again under the holder's token. */
+/**
+ * Re-encodes the version that a lock holder found, so that it can be written back under the
+ * holder's token.
+ */
 function takenOver({ value, stamp, guard }: Version, bid: FenceToken): Uint8Array {
   const { lock, token } = bid
   if (guard?.own === true && guard.token === token) return versionBytes({ value, stamp, guard })
@@ -338,8 +377,8 @@ function takenOver({ value, stamp, guard }: Version, bid: FenceToken): Uint8Arra
 }
 
 /**
- * Whether a refusal is worth another try: the row is free, or a client of the same holder was
- * faster.
+ * Whether to retry after a fence rejection: the row has been released, or another client with the
+ * same token won a race.
  */
 function isPassing(outcome: Outcome, fence: Fence | null): boolean {
   const guard = outcome.kind === 'failed' ? outcome.guard : undefined

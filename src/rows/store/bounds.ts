@@ -1,12 +1,17 @@
 /**
- * The promise and the floor: two times that a replica keeps for each part of its store, and that
- * rounds of repair raise. Below the floor all replicas once held the same, so a row that one of
- * them lacks was deleted, and its tombstone can be dropped without a grace period like Cassandra's
+ * Repair watermarks: two times that a replica keeps for each key range, and that repair rounds
+ * raise. They are the write barrier (`promise`) and the purge watermark (`floor`). All replicas
+ * were once identical up to the purge watermark, so a row that a replica lacks below it was
+ * deleted. Tombstones can therefore be purged without a grace period like Cassandra's
  * gc_grace_seconds.
  *
- * The bounds are kept by the storage keys of rows: a part that is cut leaves its bounds to both
- * halves, and neighbours with equal bounds become one part. They are stored below all keys of rows,
- * in a batch of their own.
+ * For example, k is written at time 10 and deleted at 20, and repair raises the purge watermark to
+ * 30. The tombstone is purged. If k@10 arrives again later, the replica rejects it, because it
+ * lacks k and 10 is below 30.
+ *
+ * Watermarks are indexed by storage key. Splitting a range gives both halves its watermarks, and
+ * adjacent ranges with equal watermarks merge. They are stored before all row keys, and written in
+ * their own batch.
  */
 import { known } from '../../base/assert.js'
 import { compareBytes } from '../../base/byte-order.js'
@@ -15,12 +20,16 @@ import type { Millis } from '../../base/machine.js'
 import { countFirst } from '../../base/place.js'
 import type { Change, Entry, Span } from '../storage.js'
 
-/** Epoch milliseconds; 0: nothing was promised, nothing is proved. */
+/** Both times are epoch milliseconds, and 0 until repair raises them. */
 export const Bounds = struct({
-  /** The replica takes no new write of a client that is stamped at or below this time. */
+  /**
+   * The write barrier: the replica accepts no new client write with a timestamp at or below this
+   * time.
+   */
   promise: u48,
   /**
-   * All replicas held the same rows stamped up to this time: one that a replica lacks was deleted.
+   * The purge watermark: all replicas held the same rows up to this time, so a row that a replica
+   * lacks was deleted.
    */
   floor: u48,
 })
@@ -28,53 +37,54 @@ export type Bounds = Infer<typeof Bounds>
 
 export const NO_BOUNDS: Bounds = { promise: 0, floor: 0 }
 
-/** The bounds from one key on, up to the key of the next step. */
+/** The watermarks that apply from one key up to the key of the next step. */
 interface Step {
   readonly from: Uint8Array
   readonly bounds: Bounds
 }
 
-/** A part of the store with its bounds. */
+/** A key range with its watermarks. */
 export interface Bounded extends Span {
   readonly bounds: Bounds
 }
 
-/** `!r`: a step is stored under this prefix and the storage key from which it holds. */
+/** `!r`. Each step is stored under this prefix followed by its first key. */
 const PREFIX = Uint8Array.of(0x21, 0x72)
-/** Where all steps lie in the store: from `!r` to `!s`. */
+/** The span that contains all stored steps: from `!r` to `!s`. */
 export const BOUNDS_SPAN: Span = { from: PREFIX, to: Uint8Array.of(0x21, 0x73) }
 const FORMAT = 1
 const Stored = headed([FORMAT], Bounds)
-/** The format, and two times of 48 bits. */
+/** The format byte and two 48-bit times. */
 const STORED_BYTES = 1 + 2 * 6
 
-/** The bounds of a whole store, as an immutable value. */
+/** The watermarks of a whole store, as an immutable step function over keys. */
 export class BoundsMap {
-  /**
-   * In order of key; before the first, NO_BOUNDS hold. Bounded by the pieces that repair compares.
-   */
+  /** Sorted by key; `NO_BOUNDS` applies before the first step. Bounded by the repair segments. */
   private readonly steps: readonly Step[]
 
   private constructor(steps: readonly Step[]) {
     this.steps = steps
   }
 
-  /** @param entries the stored steps: all of BOUNDS_SPAN, in order */
+  /** @param entries all entries in `BOUNDS_SPAN`, in key order */
   static of(entries: readonly Entry[]): BoundsMap {
     return new BoundsMap(entries.flatMap((entry) => readStep(entry) ?? []))
   }
 
-  /** The bounds of a row. @param key its storage key */
+  /**
+   * Returns the watermarks that apply to a row.
+   * @param key the row's storage key
+   */
   at(key: Uint8Array): Bounds {
     return this.before(this.placeOf(key, true))
   }
 
-  /** The bounds that hold just before a step. */
+  /** Returns the watermarks in effect just before the step with this index. */
   private before(next: number): Bounds {
     return next === 0 ? NO_BOUNDS : (this.steps[next - 1]?.bounds ?? NO_BOUNDS)
   }
 
-  /** The parts of a span, in order and without a gap. */
+  /** Divides a span into contiguous ranges of constant watermarks, in key order. */
   within({ from, to }: Span): readonly Bounded[] {
     const first = this.placeOf(from, true)
     const last = to === null ? this.steps.length : this.placeOf(to, false)
@@ -93,7 +103,10 @@ export class BoundsMap {
     return this.steps.reduce((latest, { bounds }) => Math.max(latest, bounds.promise), 0)
   }
 
-  /** The lowest promise and the lowest floor in a span: both hold in all of it. */
+  /**
+   * Returns the lowest write barrier and purge watermark in a span, both of which hold for all of
+   * it.
+   */
   least(span: Span): Bounds {
     let [promise, floor] = [Infinity, Infinity]
     for (const { bounds } of this.within(span)) {
@@ -103,7 +116,10 @@ export class BoundsMap {
     return { promise, floor }
   }
 
-  /** Of each key the lower promise and the lower floor of two maps. */
+  /**
+   * Returns a map that has, for each key, the lower write barrier and the lower purge watermark of
+   * the two maps.
+   */
   lowered(other: BoundsMap): BoundsMap {
     const isEqual = ({ from, bounds }: Step, i: number): boolean => {
       const step = other.steps[i]
@@ -136,7 +152,10 @@ export class BoundsMap {
     return new BoundsMap(steps)
   }
 
-  /** The changes that turn the stored map `held` into this one, which has taken over the steps that are the same. */
+  /**
+   * Returns the storage changes that turn `held` into this map. Steps are compared by identity, so
+   * this map must be derived from `held`.
+   */
   changesFrom(held: BoundsMap): readonly Change[] {
     const [olds, news] = [new Set(held.steps), new Set(this.steps)]
     const fresh = this.steps.filter((step) => !olds.has(step))
@@ -149,13 +168,19 @@ export class BoundsMap {
     ]
   }
 
-  /** How many steps begin before a key. @param isIncluded counts one that begins at the key too */
+  /**
+   * Counts the steps that start before a key.
+   * @param isIncluded whether to also count a step that starts at the key
+   */
   private placeOf(key: Uint8Array, isIncluded: boolean): number {
     return countFirst(this.steps, ({ from }) => compareBytes(from, key) < (isIncluded ? 1 : 0))
   }
 }
 
-/** Raises bounds to these, where they are lower: repair never lowers a promise. */
+/**
+ * Returns an update that raises watermarks to at least these values. Repair never lowers a write
+ * barrier.
+ */
 export function raised(by: Partial<Bounds>): (held: Bounds) => Bounds {
   const { promise = 0, floor = 0 } = by
   return (held) => ({
@@ -165,12 +190,12 @@ export function raised(by: Partial<Bounds>): (held: Bounds) => Bounds {
 }
 
 /**
- * Whether a store with these bounds is an earlier copy of itself, such as a disk restored from a
- * backup. The floor of another replica tells: it rose only once every replica had promised that
- * time, so a lower promise here was forgotten. Without any promise nobody can tell, for the range
- * may be new here, or the disk has damaged the bounds.
+ * Whether these watermarks show that the disk is stale, for example restored from a backup. Another
+ * replica's purge watermark rose only after every replica had raised its write barrier that far, so
+ * a lower barrier here means lost state. A barrier of 0 proves nothing: the range may be new on
+ * this node, or its watermarks may have been corrupt.
  *
- * @param floor that of another replica of the same range
+ * @param floor the purge watermark of another replica of the range
  */
 export function isEarlier({ promise }: Bounds, floor: Millis): boolean {
   return promise > 0 && promise < floor
@@ -191,7 +216,7 @@ function bytesOf(bounds: Bounds): Uint8Array {
   return encoded(Stored, bounds, STORED_BYTES)
 }
 
-/** The step in a stored entry; undefined where the entry holds none. */
+/** Returns undefined if the entry is malformed. */
 export function readStep({ key, value }: Entry): Step | undefined {
   const bounds = beginning(Stored, value)
   return bounds && { from: key.slice(PREFIX.length), bounds }

@@ -1,9 +1,9 @@
 /**
- * The guard of a row: a lock whose fencing token each read and write of the row must show. A
- * replica keeps the highest token that it was shown and refuses lower ones, so a holder that was
- * paused for longer than its lease changes nothing more. The token is also the leading part of a
- * version: what an earlier holder wrote is older than what a later one writes, however it is copied
- * or repaired.
+ * Row fencing. A row can be guarded by a lock, whose fencing token every read and write of the row
+ * must present. A replica stores the highest token presented to it (the version's `bid`) and
+ * rejects lower ones, so a lock holder paused beyond its lease can change nothing. The token is
+ * also the most significant part of a version, so an earlier holder's write stays older than a
+ * later holder's, however it is streamed or repaired.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Level } from '../../base/level.js'
@@ -19,25 +19,25 @@ import {
   type Version,
 } from '../version.js'
 
-/** Stands for the version of a row that only has a bid: older than any write. */
+/** The placeholder version of a row that has only a presented token. It is older than any write. */
 const NEVER_WRITTEN: Version = {
   stamp: { millis: 0, counter: 0, hostId: '00000000-0000-0000-0000-000000000000' },
   value: null,
 }
 
 /**
- * The level at which a guarded row is read or written: a majority at least. At a lower level, a
- * client with an old token could find only replicas that were never shown the newer one.
+ * Raises the consistency level for a fenced row to at least a majority. At a lower level, a client
+ * with an old token might reach only replicas that never saw the newer one.
  */
 export function levelWithFence(level: Level): Level {
   return level === 'ALL' || level === 'EACH_QUORUM' ? level : 'QUORUM'
 }
 
 /**
- * Merges two versions of a row: the newer one, with the higher bid. The merge is commutative,
- * associative and idempotent, unless two locks race for a row that neither has guarded yet.
+ * Merges two versions of a row into the newer one with the higher presented token. The merge is
+ * commutative, associative and idempotent, unless two locks race for a row that neither guards yet.
  *
- * @returns the very array `a` or `b`, unless the two have to be combined
+ * @returns `a` or `b` itself, unless the two have to be combined
  */
 export function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
   const isFirst = compareBytes(a, b) >= 0
@@ -46,15 +46,15 @@ export function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
   return bid === undefined ? high : withBid(high, bid)
 }
 
-/** The bid in a stored version, if it has one. */
+/** Returns the presented token recorded in an encoded version, if any. */
 export function bidIn(value: Uint8Array): FenceToken | undefined {
   return hasGuard(value) ? readVersion(value)?.bid : undefined
 }
 
 /**
- * A stored version with a bid, unless it has a higher one.
+ * Records a presented token in an encoded version, unless the version has a higher one.
  *
- * @param held null: there is no row yet
+ * @param held the stored version; null if the row does not exist
  */
 export function withBid(held: Uint8Array | null, bid: FenceToken): Uint8Array {
   if (held === null) return versionBytes({ ...NEVER_WRITTEN, bid })
@@ -63,7 +63,7 @@ export function withBid(held: Uint8Array | null, bid: FenceToken): Uint8Array {
   return versionBytes({ ...version, bid })
 }
 
-/** Whether two stored versions are the same write, whatever tokens were shown for it since. */
+/** Whether two encoded versions are the same write, ignoring tokens presented since. */
 export function isSameWrite(a: Uint8Array, b: Uint8Array): boolean {
   return compareBytes(withoutBid(a), withoutBid(b)) === 0
 }
@@ -75,16 +75,20 @@ function withoutBid(held: Uint8Array): Uint8Array {
   return versionBytes({ stamp, value, ...(guard && { guard }) })
 }
 
-/** Whether a version was written, as a value or a tombstone: one made for a bid alone was not. */
+/**
+ * Whether a version is a real write (a value or a tombstone), rather than a placeholder for a
+ * presented token.
+ */
 export function isWritten({ stamp }: Version): boolean {
   return stamp.millis > 0
 }
 
 /**
- * The guard that refuses a client's write or bid; undefined: the client may go on.
+ * Returns the fence that rejects a client's write or presented token, or undefined if the client
+ * may proceed.
  *
- * @param held the version that the replica has
- * @param shown the lock and token that the client shows; undefined: none
+ * @param held the replica's stored version
+ * @param shown the lock and token that the client presents, if any
  */
 export function refusal(
   held: Uint8Array,
@@ -95,8 +99,8 @@ export function refusal(
   const guard = version && guardOf(version)
   if (guard === undefined || shown === undefined) return guard
   if (shown.lock !== guard.lock) {
-    // Two locks may bid for a row that neither guards yet. The greater name wins, else each would
-    // refuse the other for ever.
+    // Two locks may race for a row that neither guards yet. The greater name wins; otherwise each
+    // would reject the other forever.
     const isRace = version?.guard === undefined && shown.lock > guard.lock
     return isRace ? undefined : guard
   }
@@ -108,8 +112,9 @@ export function refusal(
 }
 
 /**
- * The lock and token that a version shows as it is written. A version that its holder took over
- * unchanged shows the stamp of the bid made before too, so that a later bid refuses it.
+ * Returns the lock and token that an incoming version presents. If the lock holder adopted the
+ * value unchanged, the result includes the timestamp at which the holder presented its token, so
+ * that a later presentation rejects the write.
  */
 export function shownBy(value: Uint8Array): Fence | FenceToken | undefined {
   if (!hasGuard(value)) return undefined
@@ -119,19 +124,23 @@ export function shownBy(value: Uint8Array): Fence | FenceToken | undefined {
   return own ? { lock, token } : { lock, token, stamp }
 }
 
-/** The token under which a version is written, to be kept before it is taken; undefined: it shows none. */
+/**
+ * Returns the token under which a version was written, to be recorded before the version is
+ * accepted. Returns undefined if the version is not fenced.
+ */
 export function bidOf(value: Uint8Array): FenceToken | undefined {
   const { guard, stamp } = readVersion(value) ?? {}
   return guard && stamp && { lock: guard.lock, token: guard.token, stamp }
 }
 
-/** The lock that guards a row, with the highest token that a replica was shown. */
+/** Returns the lock that guards a row, with the highest token presented to the replica. */
 export function guardOf({ guard, bid }: Version): Guard | undefined {
   return bid === undefined ? guard : { lock: bid.lock, token: bid.token, own: false, free: false }
 }
 
 /**
- * Whether a bid is higher than what a version has; bids of other locks on a guarded row are void.
+ * Whether a presented token is higher than the version's. Tokens of other locks are ignored on a
+ * guarded row.
  */
 function isHigher(bid: FenceToken, { guard, stamp, bid: former }: Version): boolean {
   if ((guard?.lock ?? bid.lock) !== bid.lock) return false
@@ -146,7 +155,10 @@ function compareBids(a: FenceToken, b: FenceToken): number {
   return a.token - b.token || compareStamps(a.stamp, b.stamp)
 }
 
-/** Below, equal, above: less than 0, 0, more than 0. Host ids break ties. */
+/**
+ * Orders timestamps by time, with host IDs breaking ties. Returns a negative number if `a` is
+ * earlier.
+ */
 export function compareStamps(a: Stamp, b: Stamp): number {
   return compareMoments(a, b) || (a.hostId === b.hostId ? 0 : a.hostId < b.hostId ? -1 : 1)
 }

@@ -1,7 +1,8 @@
 /**
- * How late the stamps are that a store has taken, of all its rows. Coordinators ask for this before they stamp a write, so it must
- * never be too early, not even after a crash. So the store has a bound on its disk above every stamp, which goes there
- * in one batch with the first row that reaches it. The bound is a little ahead, so that few batches have to raise it.
+ * Tracks the latest timestamp of any row in a store. Coordinators read it before timestamping a
+ * write, so it must never be too low, even after a crash. The store therefore persists an upper
+ * bound on all timestamps, and raises it in the same batch as the first row that reaches it. The
+ * bound has some headroom, so that few batches need to raise it.
  */
 import { beginning, encoded, headed, u48 } from '../../base/codec.js'
 import type { Millis } from '../../base/machine.js'
@@ -10,27 +11,33 @@ import type { Change, Entry } from '../storage.js'
 import { momentIn } from '../version.js'
 import { ALL_ROWS } from '../row.js'
 
-/** `!m`, below all keys of rows. */
+/** `!m`, which sorts before all row keys. */
 export const LATEST_KEY = Uint8Array.of(0x21, 0x6d)
 const Stored = headed([1], u48)
 const STORED_BYTES = 7
-/** The first byte of the least key that a row has. */
+/** Keys that start with a lower byte are metadata, not rows. */
 const FIRST = ALL_ROWS.from[0] ?? 0
-/** How far ahead the bound is: a start moves the clocks of coordinators ahead by no more. */
+/** Also the most by which a restart can push coordinators' clocks ahead. */
 const AHEAD: Millis = 1000
 
 export class LatestStamp {
-  /** As late as every stamp that was taken since the start, and, once the bound is known, before it. */
+  /**
+   * At least as late as every timestamp written since the start and, once the bound is known,
+   * before the start too.
+   */
   private seen: Moment = NO_MOMENT
-  /** All stamps on the disk are below this time; undefined where rows may be there that nobody has looked at. */
+  /**
+   * All stored timestamps are below this time. Undefined while the store may contain rows that have
+   * not been observed.
+   */
   private bound: Millis | undefined
 
-  /** undefined while nobody knows. */
+  /** Undefined until the bound is known. */
   get moment(): Moment | undefined {
     return this.bound === undefined ? undefined : this.seen
   }
 
-  /** @param value the bound on the disk; undefined: there is none */
+  /** @param value the stored bound, or undefined if there is none */
   read(value: Uint8Array | undefined): void {
     this.bound = value && beginning(Stored, value)
     if (this.bound !== undefined) this.saw({ millis: this.bound, counter: 0 })
@@ -40,12 +47,15 @@ export class LatestStamp {
     this.seen = later(this.seen, moment)
   }
 
-  /** Every row in the store was seen. */
+  /** Records that every row in the store has been observed. */
   sawAll(): void {
     this.bound ??= 0
   }
 
-  /** Takes what is about to be written. @returns a higher bound, if one has to be written with it */
+  /**
+   * Observes the timestamps in a batch that is about to be written.
+   * @returns an entry with a raised bound, if the batch must include one
+   */
   take(changes: readonly Change[]): Entry | undefined {
     for (const { key, value } of changes)
       if (value !== null && (key[0] ?? 0) >= FIRST) this.saw(momentIn(value))
@@ -54,7 +64,7 @@ export class LatestStamp {
     return { key: LATEST_KEY, value: encoded(Stored, bound, STORED_BYTES) }
   }
 
-  /** The bound is on the disk. */
+  /** Records that a raised bound is durable. */
   wrote({ value }: Entry): void {
     this.bound = beginning(Stored, value)
   }

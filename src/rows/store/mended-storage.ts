@@ -1,7 +1,8 @@
 /**
- * A store that mends damaged rows from the other replicas while it is read. Copies, comparisons and
- * snapshots use it, because they need every row of a range. After a damaged row a scan goes on with a newer
- * snapshot of the store. A row that cannot be mended ends the scan: without it the range would look whole.
+ * A store that repairs corrupt rows from other replicas as they are read. Streaming, repair and
+ * snapshots use it, because they need every row of a range. After a corrupt row, a scan continues
+ * on a newer snapshot of the store. A row that cannot be repaired fails the scan, because the range
+ * would otherwise look complete without it.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import { Digester, type Hash } from '../digester.js'
@@ -21,7 +22,7 @@ export class MendedStorage implements Storage {
   private readonly mend: Mend
   private readonly hash: (() => Hash) | undefined
 
-  /** @param hash see `RowServicesParts.hash` */
+  /** @param hash creates a SHA-256 that is faster than the default one */
   constructor(storage: Storage, mend: Mend, hash?: () => Hash) {
     this.storage = storage
     this.mend = mend
@@ -84,11 +85,13 @@ export class MendedStorage implements Storage {
   }
 
   /**
-   * Mends the row that an error names.
+   * Repairs the corrupt row named by an error.
    *
-   * @param before the row that was mended last: if it is damaged still, the store does not keep what it is given
-   * @returns the key of the row
-   * @throws the same error, where it names no row, the same one again, or one that is lost
+   * @param before the key repaired last; if that row is corrupt again, the store is not keeping
+   *   what it writes
+   * @returns the row's key
+   * @throws the same error, if it names no row, names the same row again, or the row cannot be
+   *   recovered
    */
   private async mended(error: unknown, before?: Uint8Array): Promise<Uint8Array> {
     if (!(error instanceof DamagedRow)) throw error

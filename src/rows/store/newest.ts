@@ -1,13 +1,13 @@
 /**
- * Reads several stores as one, by a k-way merge of their scans: each row once, in order of key and
- * in its newest version. Of each store one batch is in memory.
+ * A k-way merge of several stores' scans, which yields each row once, in key order and in its
+ * newest version. Only one batch per store is in memory.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import { countFirst } from '../../base/place.js'
 import { joined } from './guard.js'
 import type { Entry } from '../storage.js'
 
-/** One scan with the entry that it has reached. */
+/** A scan and its current entry. */
 class Cursor {
   private readonly batches: AsyncIterator<readonly Entry[]>
   private batch: readonly Entry[] = [] // bounded by SCAN_BYTES
@@ -21,7 +21,10 @@ class Cursor {
     return this.batch[this.place]
   }
 
-  /** Goes to the next entry. @returns false: that is in the next batch, for `fetch` to get */
+  /**
+   * Advances to the next entry.
+   * @returns false if the batch is exhausted, so that the caller must call `fetch`
+   */
   step(): boolean {
     return ++this.place < this.batch.length
   }
@@ -38,15 +41,15 @@ class Cursor {
 }
 
 /**
- * The merged entries. All scans are begun before the first entry is given.
+ * Yields the merged entries. All scans are started before the first entry is yielded.
  *
- * @param scans each in order of key and without empty batches, as `Storage.scan` gives them
+ * @param scans each in key order and without empty batches, like `Storage.scan`
  */
 export async function* newestOf(
   scans: readonly AsyncIterable<readonly Entry[]>[],
 ): AsyncGenerator<Entry, void, undefined> {
   const cursors = scans.map((scan) => new Cursor(scan))
-  /** The scans with entries left, sorted so that the one with the least key is last. */
+  /** The cursors with entries left, sorted so that the smallest key is last. */
   const waiting: Cursor[] = []
   try {
     await Promise.all(cursors.map((cursor) => cursor.fetch()))

@@ -1,12 +1,11 @@
 /**
- * The only way for rows into a store, which in an agent is `agent/data/summed-storage.ts` over LevelDB or
- * another engine. Of two versions of a row it keeps the newer one, so a client's write, a read repair and a
- * copy may arrive in any order.
+ * The only write path for rows. It keeps the newer of two versions of a row, so client writes, read
+ * repairs and streamed rows may arrive in any order.
  *
- * Small writes that wait are stored together in the next batch (group commit): a store that takes a
- * millisecond to sync a batch thus takes thousands of rows a second from clients that each wait for
- * their own. Batches of rows, for clients, take turns with batches of ranges, for movements and
- * repair, so neither kind waits for more than one batch of the other.
+ * Queued writes are stored together in the next batch (group commit), so a store that takes a
+ * millisecond per sync can accept thousands of rows per second from clients that each wait for
+ * their own write. Batches of client rows alternate with batches from streaming and repair, so
+ * neither kind waits for more than one batch of the other.
  */
 import { at, known } from '../../base/assert.js'
 import { compareBytes } from '../../base/byte-order.js'
@@ -41,56 +40,67 @@ import { hasGuard, momentIn, readVersion, type FenceToken } from '../version.js'
 import { LATEST_KEY, LatestStamp } from './latest.js'
 
 const NOTHING = new Uint8Array()
-/** `!g`, below all keys of rows: in the store from the first row on that a lock guards. */
+/** `!g`, which sorts before all row keys. It is written with the store's first fenced row. */
 const GUARDS: Entry = { key: Uint8Array.of(0x21, 0x67), value: Uint8Array.of(1) }
 
 /**
- * Bytes of keys and values in one batch, unless a single call has more. The store copies a batch as
- * a whole, so this bounds its memory.
+ * Limits the keys and values in one batch, unless a single call has more. The store copies the
+ * whole batch, so this bounds its memory.
  */
 export const GROUP_BYTES = 4 * 1024 * 1024
 /**
- * Rows looked up at the same time. The stored values are in memory then, and may each have
- * VALUE_BYTES though the versions to be merged are short.
+ * Bounds memory: each stored value may be as large as `VALUE_BYTES`, even if the incoming versions
+ * are small.
  */
 const LOOK_UPS = 16
-/** The same for many rows of which the last ones were short or new, as those of an import are. */
+/**
+ * The higher limit that applies while the stored rows turn out to be small or absent, as in an
+ * import.
+ */
 const LOOK_UPS_MOST = 256
-/** Bytes of stored values that were looked up together, up to which they count as short. */
+/** A group of lookups counts as small if its values total at most this much. */
 const SHORT_ROWS = 256 * 1024
-/** Other rows that a scan passes for each row that it looks for, and at least, before look-ups take its place. */
+/**
+ * A scan falls back to lookups after skipping this many unrelated rows per wanted entry, but no
+ * fewer than `PASSED_LEAST` in total.
+ */
 const PASSED = 4
 const PASSED_LEAST = 1000
-/** Tasks in a row that the store has refused one by one: from then on the store is at fault, and not a task. */
+/**
+ * After this many tasks in a row have failed, the store is assumed to be at fault, and batches are
+ * no longer bisected.
+ */
 const REFUSED_MAX = 8
 
-/** An entry to be deleted, as the store holds it. */
+/** An entry to delete, with the value that the store is expected to hold. */
 export interface Removal extends Entry {
-  /** The value that takes its place, such as the bid of a lock; absent or null: none. */
+  /**
+   * A value to leave in its place, such as a fencing token. If absent or null, the key is deleted.
+   */
   readonly left?: Uint8Array | null
 }
 
-/** One call of a writer. */
+/** One queued write operation. */
 interface Task {
-  /** Which kind of batch it goes into. */
+  /** `rows` for single-row traffic, `ranges` for streaming and repair. */
   readonly lane: 'rows' | 'ranges'
-  /** Keys and values that the task may write at most. */
+  /** An upper bound on the bytes that the task writes. */
   readonly bytes: number
-  /** Reads the store, and says what is to be changed in it: at once where it has the rows in memory. */
+  /** Reads the store and returns the changes to make, synchronously if the rows are cached. */
   readonly changes: () => readonly Change[] | Promise<readonly Change[]>
-  /** Has a batch of its own, for its changes build on those of all tasks before. */
+  /** The task needs its own batch, because its changes depend on those of all earlier tasks. */
   readonly alone?: true
-  /** Changes a row after the other tasks of the batch, by what they leave of it. */
+  /** Updates one row after all other tasks in the batch, based on their combined result. */
   readonly last?: Last
-  /** Called once the batch is on the disk, before the next one reads the store. */
+  /** Called once the batch is durable, before the next batch reads the store. */
   readonly stored?: () => void
 }
 
 interface Last {
   readonly key: Uint8Array
   /**
-   * @param pending what the batch makes of the row; undefined: it leaves the row as the store has it
-   * @returns undefined where nothing is to be changed
+   * @param pending the batch's change to the row, if any
+   * @returns the new value, or undefined for no further change
    */
   readonly value: (pending: Change | undefined) => Uint8Array | undefined
 }
@@ -107,54 +117,56 @@ interface Failed {
 }
 
 /**
- * Restores a damaged row from other replicas; rejects where that fails for now. lost: too many
- * copies are damaged to know what the row was, so the next write takes its place.
+ * Restores a corrupt row from other replicas, and rejects on a temporary failure. Resolves to
+ * `lost` if too many replicas are corrupt to recover the row, in which case the next write replaces
+ * it.
  */
 export type Mend = (key: Uint8Array) => Promise<'mended' | 'lost'>
 
 /**
- * Lost rows remembered at most. Beyond that the oldest is dropped: its next write asks the replicas
- * again, and finds once more that the row is lost.
+ * Beyond this limit the oldest key is forgotten. Its next write then queries the replicas again,
+ * and rediscovers that the row is lost.
  */
 const LOST_MAX = 1000
 
-/** Writes rows to a store so that of two versions the newer stays, and the deleted stay away. */
+/** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
 export class VersionedStore {
-  /** Restores a damaged row that a task needs; only that task waits. Absent: the task fails. */
+  /**
+   * Restores a corrupt row that a write needs; only that write waits. If absent, the write fails.
+   */
   mend: Mend | undefined
-  /** Told of each lost row that was written again. */
+  /** Called for each unrecoverable row that has been overwritten. */
   overwritten: ((key: Uint8Array) => void) | undefined
   private readonly storage: Storage
   private readonly gather: (() => Promise<unknown>) | undefined
-  /** Tasks that no batch has taken yet; bounded by their callers, for each waits for its own. */
+  /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
   private readonly lanes: Record<Task['lane'], Waiting[]> = { rows: [], ranges: [] }
   private writing = false
-  /** Whether GUARDS is known to be in the store. */
+  /** Whether `GUARDS` is known to be in the store. */
   private hasGuards = false
-  /** The promises and floors of the store; undefined before they were read. */
+  /** Undefined until loaded from the store. */
   private bounds: BoundsMap | undefined
   /**
-   * A write of bounds failed, but may reach the disk with the next one that succeeds: until then they are read from there
-   * each time.
+   * A watermark write failed, but may still become visible with the next successful write. Until
+   * then the watermarks are reloaded on every use.
    */
   private inDoubt = false
   private readonly latest = new LatestStamp()
-  /** Whether all rows are being read for their stamps. */
   private measuring = false
-  /** The reading of the bounds that is under way. */
+  /** The in-flight load of the watermarks. */
   private loading: Promise<BoundsMap> | undefined
-  /** Keys of damaged rows that no replica could restore; bounded: LOST_MAX. */
+  /** Keys of corrupt rows that no replica could restore; bounded by `LOST_MAX`. */
   private readonly lost = new Set<string>()
 
-  /** @param gather waits for rows that are about to arrive, so that they go to the disk in one batch */
+  /** @param gather waits briefly for more rows, so that they share a batch */
   constructor(storage: Storage, gather?: () => Promise<unknown>) {
     this.storage = storage
     this.gather = gather
   }
 
   /**
-   * Merges copies from other replicas. Resolves when each of them, or a newer version, is on the
-   * disk; copies of rows that were deleted since are left out.
+   * Merges rows from other replicas. Resolves when each row, or a newer version, is durable. Rows
+   * known to have been deleted are skipped.
    */
   merge(entries: readonly Entry[]): Promise<void> {
     const changes: Task['changes'] = () => this.changesOf((each) => this.lookUp(entries, each))
@@ -164,8 +176,8 @@ export class VersionedStore {
   /**
    * Merges one row.
    *
-   * @param origin a client's new write is refused where it is stamped below the promise, or a lock
-   *   guards the row; a copy of another replica is not
+   * @param origin a client's write is subject to the write barrier and the row's fence; a row from
+   *   another replica is not
    */
   put(entry: Entry, origin: Origin = 'copy'): Promise<WriteResult> {
     if (this.lost.size === 0) return this.putRow(entry, origin)
@@ -190,14 +202,17 @@ export class VersionedStore {
     return new Promise((resolve, fail) => {
       const done = (): void => resolve(taken)
       const reject = (error: unknown): void => {
-        // Nothing is returned: the batch must not wait for another try.
+        // Returns no promise, so that the batch does not wait for the retry.
         void this.again(task, error).then(done, fail)
       }
       this.add({ task, resolve: done, reject })
     })
   }
 
-  /** Merges new writes of clients, each as `put` does. Rejects where one of these rows is damaged for good. */
+  /**
+   * Merges client writes, each like `put`. Rejects if one of the rows is corrupt and cannot be
+   * restored.
+   */
   async putAll(entries: readonly Entry[]): Promise<readonly WriteResult[]> {
     if (this.lost.size > 0) await this.retryRestore(entries)
     const taken: WriteResult[] = []
@@ -219,8 +234,9 @@ export class VersionedStore {
   }
 
   /**
-   * A moment as late as every stamp that the store has taken, and every promise. LAST_MOMENT while that is not known: a
-   * store from an earlier release is then read through once.
+   * Returns a time at least as late as every stored timestamp and write barrier. Returns
+   * `LAST_MOMENT` while that is unknown, as with a store from an older version, which is then
+   * scanned once in the background.
    */
   moment(): Moment | Promise<Moment> {
     const { moment } = this.latest
@@ -232,8 +248,8 @@ export class VersionedStore {
   }
 
   /**
-   * Changes the bounds of parts of the store. When this resolves, every row that was judged by the
-   * old bounds is on the disk; rows that come later, or wait in a lane, are judged by the new ones.
+   * Updates the repair watermarks of some spans. When this resolves, every row checked against the
+   * old watermarks is durable, and all queued and later rows are checked against the new ones.
    */
   bind(spans: readonly Span[], change: (held: Bounds) => Bounds): Promise<void> {
     let next: BoundsMap | undefined
@@ -248,29 +264,33 @@ export class VersionedStore {
     return this.queue({ lane: 'ranges', bytes: 0, changes, alone: true, stored })
   }
 
-  /** Resolves when all writes of rows that wait now are on the disk, or have failed. */
+  /** Resolves when all currently queued row writes are durable or have failed. */
   flush(): Promise<void> {
     const last: Task = { lane: 'rows', bytes: 0, changes: () => [] }
     return this.queue(last).catch(() => undefined)
   }
 
-  /** Whether a lock guards any row, or did: then a damaged row may have been a guarded one. */
+  /**
+   * Whether any row in this store has ever been fenced, in which case a corrupt row may have had a
+   * fencing token.
+   */
   async knowsGuards(): Promise<boolean> {
     try {
       this.hasGuards ||= (await this.storage.get(GUARDS.key)) !== undefined
       return this.hasGuards
     } catch (error) {
-      // A note that is damaged was written, and is written anew with the next guarded row.
+      // A corrupt marker still proves that it was written. The next fenced row rewrites it.
       if (error instanceof DamagedRow) return true
       throw error
     }
   }
 
   /**
-   * Keeps the token that a client shows for a row, unless the guard of the row refuses it. Rejects where the row is
-   * lost: the token alone in its place would say that it was never written.
+   * Records a fencing token presented for a row, unless the row's fence rejects it. Fails if the
+   * row is unrecoverable, because storing only the token would imply that the row was never
+   * written.
    *
-   * @returns the version in the store afterwards
+   * @returns the stored version afterwards
    */
   async bid(key: Uint8Array, bid: FenceToken): Promise<Uint8Array> {
     let value: Uint8Array = NOTHING
@@ -279,7 +299,8 @@ export class VersionedStore {
       stored = await this.storage.get(key)
       return []
     }
-    // Who bids reads the row too: a write that is acknowledged with this batch must be in what is read.
+    // Presenting a token also reads the row, and the result must include any write acknowledged in
+    // the same batch.
     const shown: Last['value'] = (pending) => {
       const held = pending === undefined ? stored : (pending.value ?? undefined)
       const isRefused = held !== undefined && refusal(held, bid) !== undefined
@@ -289,8 +310,8 @@ export class VersionedStore {
     const last = { key, value: shown }
     const task: Task = { lane: 'rows', bytes: key.length, changes, last }
     await this.queue(task).catch(async (error: unknown) => {
-      // The token cannot be stored with a corrupt row. The note makes this replica ask a global
-      // quorum, which has the token, before it lets any write replace the row.
+      // The token cannot be stored with a corrupt row. The marker makes this replica consult a
+      // global quorum, which has the token, before it lets any write replace the row.
       if (error instanceof DamagedRow) await this.noteGuards()
       return this.again(task, error)
     })
@@ -298,11 +319,11 @@ export class VersionedStore {
   }
 
   /**
-   * Does the same as `merge` for entries in order, with one scan instead of a look-up for each row where this store has
-   * few others between them.
+   * Like `merge`, for entries in key order. Uses one scan instead of individual lookups if few
+   * other rows lie between them.
    *
-   * @param areFormer whether they are a former owner's. Rows that are lost here stay so then: they may have been written
-   *   or deleted since
+   * @param areFormer whether the entries come from a former owner. They then do not replace
+   *   unrecoverable rows, which may have been written or deleted since
    */
   mergeRun(entries: readonly Entry[], areFormer = false): Promise<void> {
     if (entries.length === 0) return Promise.resolve()
@@ -315,11 +336,11 @@ export class VersionedStore {
   }
 
   /**
-   * Puts another version in the place of a damaged row. If the row is readable by now, the version
-   * is merged with it as usual.
+   * Replaces a corrupt row. If the row has become readable in the meantime, the version is merged
+   * as usual.
    *
-   * @param value null: no replica has the row
-   * @param origin a client's new write is refused where it is stamped below the promise
+   * @param value null if no replica has the row
+   * @param origin a client's write is subject to the write barrier
    */
   async replace(
     key: Uint8Array,
@@ -336,7 +357,8 @@ export class VersionedStore {
         if (value === null) return []
       } catch (error) {
         if (!(error instanceof DamagedRow)) throw error
-        // No promise or floor applies: this copy is lost, so only the other replicas know the row.
+        // Watermarks do not apply: the local version is unreadable, so only the other replicas know
+        // the row.
         if (value === null || origin === 'copy') return [{ key, value }]
         isCorrupt = true
       }
@@ -350,11 +372,11 @@ export class VersionedStore {
   }
 
   /**
-   * Deletes entries that the store still holds as they are given; rows written since stay.
+   * Deletes the entries whose stored value is unchanged. Rows written since are kept.
    *
-   * @param entries in order of key
-   * @param may asked at the turn of the task, while nothing else is written
-   * @returns what `may` said: false if nothing was deleted for that reason
+   * @param entries in key order
+   * @param may checked when the task runs, while no other write is in progress
+   * @returns the result of `may`; if false, nothing was deleted
    */
   async remove(entries: readonly Removal[], may: () => boolean): Promise<boolean> {
     let allowed = false
@@ -371,15 +393,14 @@ export class VersionedStore {
   }
 
   /**
-   * Drops tombstones at or below the floor, which all replicas had, if the store still holds them
-   * as they are given.
+   * Purges tombstones at or below the purge watermark, unless their rows have changed.
    *
-   * @returns how many were dropped
+   * @returns the number purged
    */
   async settle(marks: readonly Entry[]): Promise<number> {
     let forgotten: Change[] = []
     const changes = async (): Promise<readonly Change[]> => {
-      // One by one: many rows may lie between two tombstones, and a scan would read them all.
+      // Use lookups, because a scan would read all the rows between the tombstones.
       forgotten = []
       await this.lookUp(marks, (mark, held) => {
         const { key, value } = mark
@@ -393,10 +414,10 @@ export class VersionedStore {
   }
 
   /**
-   * Whether merging these entries would change nothing: of each the store has this or a newer
-   * version, or knows that the row was deleted.
+   * Whether merging these entries would change nothing: the store has each version or a newer one,
+   * or knows that the row was deleted.
    *
-   * @param entries in order of key, at least one
+   * @param entries at least one, in key order
    */
   async holds(entries: readonly Entry[]): Promise<boolean> {
     await this.loaded()
@@ -405,14 +426,14 @@ export class VersionedStore {
   }
 
   /**
-   * Queues a task, and again after each damaged row that was restored for it. If it fails on the
-   * same row once more, restoring does not help, and the caller gets the error.
+   * Queues a task, and retries it after restoring each corrupt row that it hits. If it fails on the
+   * same row twice, the caller gets the error.
    */
   private enter(task: Task): Promise<void> {
     return this.queue(task).catch((error: unknown) => this.again(task, error))
   }
 
-  /** @param last the error with which the task has failed */
+  /** @param last the error with which the task failed */
   private async again(task: Task, last: unknown, before?: Uint8Array): Promise<void> {
     const isNew = last instanceof DamagedRow && (!before || compareBytes(before, last.key) !== 0)
     if (this.mend === undefined || !isNew) throw last
@@ -427,8 +448,8 @@ export class VersionedStore {
   }
 
   /**
-   * Asks the other replicas again for those of the rows that were found lost. A lock may have
-   * fenced one since, and a write must not replace it without being checked against that token.
+   * Tries again to restore those of the rows that were found unrecoverable. A lock may have fenced
+   * one since, and a write must not replace it without being checked against that token.
    */
   private async retryRestore(entries: readonly Entry[]): Promise<void> {
     for (const { key } of entries) if (this.lost.has(key.join())) await this.mend?.(key)
@@ -440,7 +461,7 @@ export class VersionedStore {
     this.lost.add(key.join())
   }
 
-  /** The stored version of a row; undefined also where that is lost. */
+  /** Returns the stored version of a row, or undefined if it is absent or unrecoverable. */
   private async held(key: Uint8Array): Promise<Uint8Array | undefined> {
     const recent = this.storage.recent?.(key)
     if (recent !== undefined) return recent ?? undefined
@@ -474,8 +495,8 @@ export class VersionedStore {
   }
 
   /**
-   * Stores what a group of tasks changes, in one batch if possible. An engine may refuse a batch for one row, such as
-   * one whose key is too long: then halves are tried, until only the tasks with such rows are left, and fail.
+   * Commits a group of tasks, in one batch if possible. An engine may reject a batch because of one
+   * row, such as an oversized key. The batch is then bisected until only the offending tasks fail.
    */
   private async write(group: readonly Waiting[]): Promise<void> {
     const parts = [group]
@@ -497,7 +518,10 @@ export class VersionedStore {
     }
   }
 
-  /** Stores what some tasks change in one batch. @returns the tasks that the store has refused, and its error */
+  /**
+   * Commits some tasks in one batch.
+   * @returns the tasks and the error, if the store's write failed
+   */
   private async store(group: readonly Waiting[]): Promise<Failed | undefined> {
     try {
       await this.settleDoubt()
@@ -517,7 +541,7 @@ export class VersionedStore {
       if (changes.length > 0) await this.storage.write(changes)
       this.hasGuards ||= isFirst
       if (latest !== undefined) this.latest.wrote(latest)
-      // The rows are whole again: a new damage is mended like any other.
+      // Overwritten rows are no longer lost, so any new corruption is restored normally.
       if (this.lost.size > 0)
         for (const { key } of changes) if (this.lost.delete(key.join())) this.overwritten?.(key)
     } catch (error) {
@@ -535,7 +559,10 @@ export class VersionedStore {
     return undefined
   }
 
-  /** Has refused bounds appear now if they ever do, so that what follows is judged by those on the disk. */
+  /**
+   * Writes a no-op, so that a failed watermark write becomes visible now if it ever will. Later
+   * rows are then checked against the watermarks on disk.
+   */
   private async settleDoubt(): Promise<void> {
     if (!this.inDoubt) return
     await this.storage.write([NO_CHANGE])
@@ -543,7 +570,10 @@ export class VersionedStore {
     this.inDoubt = false
   }
 
-  /** What the tasks of a batch change, and those of them that could tell: a damaged row fails only its own. */
+  /**
+   * Computes the changes of a batch's tasks, and returns them with the tasks that succeeded. A
+   * corrupt row fails only its own task.
+   */
   private async wanted(
     group: readonly Waiting[],
   ): Promise<readonly [readonly Waiting[], readonly Change[]]> {
@@ -574,17 +604,18 @@ export class VersionedStore {
     return known(this.bounds, 'the repair watermarks, which are loaded before any write').at(key)
   }
 
-  /** The bounds, read from the store when they are not known. */
+  /** Returns the watermarks, loading them from the store if necessary. */
   private async loaded(): Promise<BoundsMap> {
     if (this.bounds !== undefined && !this.inDoubt) return this.bounds
-    // Once for all callers: a second reading could give up, or overlook, bounds that were written after the first.
+    // Callers share one load, because a second one could discard or miss watermarks written after
+    // the first.
     this.loading ??= this.load().finally(() => (this.loading = undefined))
     return this.loading
   }
 
   /**
-   * Reads the bounds. If the disk has damaged them the store starts without any, and until the next round of repair
-   * takes rows that other replicas refuse as late or deleted.
+   * Loads the watermarks and the timestamp bound. Corrupt watermarks are discarded; until the next
+   * repair round, the store then accepts rows that other replicas reject as late or deleted.
    */
   private async load(): Promise<BoundsMap> {
     const entries: Entry[] = []
@@ -599,7 +630,7 @@ export class VersionedStore {
       if (!(error instanceof DamagedRow)) throw error
       return undefined
     })
-    // After a failed write the one in memory is at least as late.
+    // On a reload after a failed write, the bound in memory is at least as late as the stored one.
     if (this.bounds === undefined) this.latest.read(latest)
     return this.hold(BoundsMap.of(entries))
   }
@@ -610,23 +641,26 @@ export class VersionedStore {
     return bounds
   }
 
-  /** Reads the stamps of all rows. If the store fails, or a row is damaged and cannot be mended now, the next question begins anew. */
+  /**
+   * Scans the timestamps of all rows. If the store fails or a corrupt row cannot be restored, the
+   * next timestamp query starts over.
+   */
   private async measure(): Promise<void> {
     this.measuring = true
     try {
       let rest: Span | undefined = ALL_ROWS
       while (rest !== undefined) rest = await this.measured(rest)
       this.latest.sawAll()
-      // The bound goes to the disk with this batch, though it has no rows.
+      // This empty batch persists the timestamp bound.
       await this.flush()
     } catch {
-      // The coordinators go on asking for single rows meanwhile.
+      // Until a scan succeeds, coordinators keep reading individual rows instead.
     } finally {
       this.measuring = false
     }
   }
 
-  /** @returns what is left to be read behind a damaged row */
+  /** @returns the rest of the span, if a corrupt row interrupted the scan */
   private async measured(span: Span): Promise<Span | undefined> {
     try {
       for await (const batch of this.storage.scan(span))
@@ -640,9 +674,9 @@ export class VersionedStore {
   }
 
   /**
-   * What copies change in the store.
+   * Computes the changes that merging rows from other replicas would make.
    *
-   * @param compare hands each entry over with its version in the store
+   * @param compare calls its visitor with each entry and its stored version
    */
   private async changesOf(compare: (each: Compare) => Promise<void>): Promise<readonly Change[]> {
     const changes: (readonly Change[])[] = []
@@ -653,9 +687,9 @@ export class VersionedStore {
   }
 
   /**
-   * Hands each entry over with its version in the store, found with one scan unless the entries are few, or far between.
+   * Visits each entry with its stored version. Uses one scan, unless the entries are few or sparse.
    *
-   * @param entries in order of key, at least one
+   * @param entries at least one, in key order
    */
   private async scan(entries: readonly Entry[], each: Compare): Promise<void> {
     try {
@@ -663,11 +697,11 @@ export class VersionedStore {
     } catch (error) {
       if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
     }
-    // The damaged row may lie between these entries, which look-ups do not touch.
+    // Lookups also work around a corrupt row that merely lies between these entries.
     await this.lookUp(entries, each)
   }
 
-  /** Hands each entry over with its version in the store, found by look-ups. */
+  /** Visits each entry with its stored version, using point lookups. */
   private async lookUp(entries: readonly Entry[], each: Compare): Promise<void> {
     let size = LOOK_UPS
     for (let from = 0; from < entries.length;) {
@@ -683,12 +717,14 @@ export class VersionedStore {
     }
   }
 
-  /** The stored versions of some rows; undefined also where a row is lost. */
+  /**
+   * Returns the stored version of each row, or undefined for one that is absent or unrecoverable.
+   */
   private async heldEach(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[]> {
     if (keys.length >= LOOK_UPS) {
-      // Where a damaged row fails the question, its own look-up says so.
+      // If a corrupt row fails the batched read, the individual lookups below identify it.
       const held = await this.storage.getEach?.(keys).catch(() => undefined)
       if (held !== undefined) return held
     }
@@ -701,9 +737,10 @@ export class VersionedStore {
   }
 
   /**
-   * As `scan`; rejects if any row between the first and the last entry is damaged.
+   * Visits each entry with its stored version, using one scan. Rejects if any row between the first
+   * and last entry is corrupt.
    *
-   * @returns false if there are too many others between them
+   * @returns false if it gave up because of too many unrelated rows
    */
   private async scanWhole(entries: readonly Entry[], each: Compare): Promise<boolean> {
     let left = Math.max(PASSED * entries.length, PASSED_LEAST)
@@ -724,7 +761,7 @@ export class VersionedStore {
   }
 }
 
-/** Takes the tasks of the next batch out of a lane. */
+/** Removes the tasks of the next batch from a lane. */
 function takeBatch(lane: Waiting[]): readonly Waiting[] {
   const size = fitting(lane, GROUP_BYTES, ({ task }) => task.bytes)
   const alone = lane.findIndex(({ task }, i) => task.alone === true || i >= size)
@@ -732,8 +769,8 @@ function takeBatch(lane: Waiting[]): readonly Waiting[] {
 }
 
 /**
- * Takes an entry at its place among those that are compared, and the version in the store; undefined: there is none.
- * It may be told of an entry twice.
+ * Receives an entry, its stored version (undefined if absent) and its index. It may be called twice
+ * for the same entry.
  */
 type Compare = (entry: Entry, held: Uint8Array | undefined, place: number) => void
 
@@ -749,7 +786,7 @@ function isGuarded({ value }: Change): boolean {
   return value !== null && hasGuard(value) && readVersion(value) !== undefined
 }
 
-/** @param changes in order of key, as they are afterwards */
+/** @param changes sorted by key, and updated in place so that they stay sorted */
 function changeLast(changes: Change[], { key, value }: Last): void {
   const place = countFirst(changes, (change) => compareBytes(change.key, key) < 0)
   const found = changes[place]
@@ -759,8 +796,8 @@ function changeLast(changes: Change[], { key, value }: Last): void {
 }
 
 /**
- * The changes of several tasks, in order of key and with one for each: the newest version. A write
- * wins over a deletion, which was meant for an older version.
+ * Sorts the changes of several tasks, and keeps the newest version of each key. A write beats a
+ * deletion, which targeted an older version.
  */
 function combined(changes: readonly Change[]): Change[] {
   const sorted = [...changes].sort(

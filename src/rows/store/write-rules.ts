@@ -1,16 +1,17 @@
 /**
- * What a replica does with a version that it is sent, by the promise and the floor of the row, see
- * `Bounds`. Both are compared with the stamp of the version:
+ * Decides what a replica does with an incoming version, by comparing its timestamp with the row's
+ * repair watermarks (see `Bounds`):
  *
- * - A client's write at or below the promise is refused as late. So what the replicas have compared
- *   up to that time stays compared.
- * - A copy at or below the floor, of a row that this replica lacks, is refused as deleted. All
- *   replicas held that row once, and then its tombstone, which they have dropped since.
+ * - A client's write at or below the write barrier is rejected as late, so that repair's comparison
+ *   up to that time stays valid.
+ * - A version from another replica at or below the purge watermark is rejected as deleted if this
+ *   replica lacks the row. All replicas once held that row, and later its tombstone, which they
+ *   have since purged.
  *
- * Neither applies to a row that a lock guards: there the token decides which version is newer, and
- * not the stamp, and the tombstone must stay, for it refuses lower tokens. Guarded versions
- * therefore count as above every promise and floor. A bid on a row that no lock has guarded yet
- * says nothing of its time: the version is judged without the bid, and the bid is kept.
+ * Neither rule applies to a fenced row. Its versions are ordered by fencing token first, and its
+ * tombstone must stay in order to reject lower tokens, so fenced versions count as above all
+ * watermarks. A token that was only presented for an unfenced row does not affect the version's
+ * time: the version is judged without it, and the token is kept.
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Millis } from '../../base/machine.js'
@@ -27,26 +28,32 @@ import {
 import type { Bounds } from './bounds.js'
 
 /**
- * Whether a version is a client's new write, or a copy of what another replica holds. `holder`: a client's write that
- * counts only where the lock whose token it shows guards the row already.
+ * The source of an incoming version: `client` for a new write, `copy` for a version from another
+ * replica, or `holder` for a client's write that applies only if its lock already guards the row.
  */
 export type Origin = 'client' | 'holder' | 'copy'
 
-/** What a replica answers to a version that it is sent. */
+/** A replica's response to an incoming version. */
 export type WriteResult =
-  /** @param instead the version that the replica keeps, where that is newer or a lock guards it */
+  /**
+   * `instead` is the version that the replica kept, if that is newer or its fence rejected the
+   * write.
+   */
   | { readonly kind: 'written'; readonly instead?: Uint8Array }
-  /** Refused: the replica has promised to take no new write stamped up to then (epoch ms). */
+  /** Rejected: the timestamp is at or below the write barrier, `upTo` (epoch ms). */
   | { readonly kind: 'late'; readonly upTo: Millis }
-  /** Refused: all replicas held the row once, and it was deleted since. */
+  /** Rejected: all replicas once held the row, and it has since been deleted. */
   | { readonly kind: 'gone' }
-  /** The lock of the holder does not guard the row yet: the replica keeps the token, and not the write. */
+  /**
+   * The holder's lock does not guard the row yet, so the replica recorded the token but not the
+   * write.
+   */
   | { readonly kind: 'open' }
 
-/** What a replica answers, and what it changes in its store. */
+/** A replica's response, and the change to make in its store. */
 export interface WriteDecision {
   readonly result: WriteResult
-  /** The row from now on; null: nothing is left in the store; absent: the row stays as it is. */
+  /** The new stored value. null deletes the entry; if absent, the entry is unchanged. */
   readonly value?: Uint8Array | null
 }
 
@@ -57,23 +64,27 @@ export interface WriteDecision {
  */
 export const HOLDER_OF_LOST_ROW: WriteDecision = { result: { kind: 'open' } }
 
-/** The time of a guarded version, as promises and floors count: above all stamps. */
+/** The time that a fenced version has when compared with watermarks. */
 const ABOVE: Millis = Infinity
 
 // ANCHOR: judge
-/** @param held the version in the store; undefined: the replica has no such row */
+/**
+ * Decides whether to store an incoming version.
+ * @param held the stored version; undefined if the replica lacks the row
+ */
 export function decideWrite(
   value: Uint8Array,
   held: Uint8Array | undefined,
   bounds: Bounds,
   origin: Origin,
 ): WriteDecision {
-  // A lock guards the row, and the client has not shown its token: the replica refuses by the version it holds.
+  // The row's fence rejects the client's token. Returning the stored version lets the caller report
+  // the fence.
   if (held !== undefined && origin !== 'copy' && refusal(held, shownBy(value)) !== undefined)
     return { result: { kind: 'written', instead: held } }
   if (origin === 'holder' && (held === undefined || !isUnderLock(held)))
     return { result: { kind: 'open' }, ...changeBy(bidOf(value), held) }
-  // The newer version of the two, with the highest token that was shown for the row.
+  // The newer of the two versions, with the highest token presented for the row.
   const both = held === undefined ? value : joined(held, value)
   const isOlder = held !== undefined && compareBytes(held, value) > 0
   const taken: WriteResult = { kind: 'written', ...(isOlder && { instead: held }) }
@@ -82,8 +93,8 @@ export function decideWrite(
   if (isOlder || limit === 0 || placeOf(value) > limit) return { result: taken, value: both }
   if (origin !== 'copy') return { result: { kind: 'late', upTo: limit } }
   const isMark = readVersion(value)?.value === null
-  // Had this version been deleted, the older one held here would be gone as well. So it is a write
-  // that reached only some replicas, and is taken.
+  // If this version had been deleted, the older one stored here would be gone too. It is therefore
+  // a write that reached only some replicas, and is accepted.
   const older = isMark || held === undefined ? undefined : readVersion(held)
   if (older !== undefined && isWritten(older)) return { result: taken, value: both }
   const left = isMark ? forgotten(both) : withBidOf(value, held)
@@ -92,7 +103,7 @@ export function decideWrite(
 }
 // ANCHOR_END: judge
 
-/** Keeps the token that was shown, and leaves the row as it is. */
+/** Records a presented token, leaving the row's value unchanged. */
 function changeBy(
   bid: FenceToken | undefined,
   held: Uint8Array | undefined,
@@ -102,22 +113,26 @@ function changeBy(
 }
 
 /**
- * What is left of a row at a floor. Of a tombstone at or below the floor, which all replicas had,
- * only a bid is left, or nothing (null); any other row stays as it is.
+ * Returns what remains of a version under a purge watermark. A tombstone at or below it, which all
+ * replicas have had, leaves only its presented token, or null. Any other version is returned
+ * unchanged.
  */
 export function settled(value: Uint8Array, floor: Millis): Uint8Array | null {
   if (floor === 0 || !isPlainMark(value) || placeOf(value) > floor) return value
   return forgotten(value)
 }
 
-/** When a version was written, as promises and floors count: epoch milliseconds, or ABOVE. */
+/**
+ * Returns the time to compare with watermarks: the version's epoch milliseconds, or `ABOVE` if it
+ * is fenced or malformed.
+ */
 export function placeOf(value: Uint8Array): Millis {
   if (isPlain(value)) return millisIn(value)
   const version = readVersion(value)
   return version === undefined || version.guard !== undefined ? ABOVE : version.stamp.millis
 }
 
-/** What is left once a deleted row is dropped: the token that was shown for it; null: nothing. */
+/** Returns what remains after a deleted row is purged: its presented token, or null. */
 export function forgotten(value: Uint8Array): Uint8Array | null {
   const bid = bidIn(value)
   if (bid === undefined) return null
@@ -125,7 +140,7 @@ export function forgotten(value: Uint8Array): Uint8Array | null {
   return compareBytes(left, value) === 0 ? value : left
 }
 
-/** What is held, with the bid of a version that is not taken itself. */
+/** Returns the stored version, with the presented token of a version that is itself rejected. */
 function withBidOf(value: Uint8Array, held: Uint8Array | undefined): Uint8Array | null {
   const bid = bidIn(value)
   return bid === undefined ? (held ?? null) : withBid(held ?? null, bid)

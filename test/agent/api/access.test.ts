@@ -1,6 +1,6 @@
 /**
- * Who may use the API of an agent that has a tokens file: each route says whom it answers, a refusal
- * says which role is missing, and a token that is taken out of the file ends, with its streams.
+ * Tests API authorization with a tokens file: the role of each route, the error for a missing role,
+ * and token revocation.
  */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
@@ -24,9 +24,8 @@ let base = ''
 let tokensFile = ''
 let agent: Agent
 let said: Announcement[] = []
-/** Of the log. */
 let words: string[] = []
-/** By role. */
+/** The API token of each role. */
 const tokens: Record<string, string> = {}
 
 beforeEach(async () => {
@@ -60,7 +59,7 @@ interface Said {
   readonly message: string
 }
 
-/** @param role whose token is shown */
+/** @param role the role whose token is sent, or a literal token */
 async function ask(method: string, path: string, role?: string, body?: string): Promise<Said> {
   const headers = role === undefined ? {} : { authorization: `Bearer ${tokens[role] ?? role}` }
   const stop = new AbortController()
@@ -72,7 +71,7 @@ async function ask(method: string, path: string, role?: string, body?: string): 
   return { status: response.status, message: error?.message ?? '' }
 }
 
-/** METHOD, path and role as docs/api.md has them. */
+/** Returns the method, path and role of every route in docs/api.md. */
 function documented(): readonly (readonly [string, string, string])[] {
   const page = readFileSync(new URL('../../../docs/api.md', import.meta.url), 'utf8')
   return page.split('\n').flatMap((line) => {
@@ -84,8 +83,8 @@ function documented(): readonly (readonly [string, string, string])[] {
   })
 }
 
-describe('a route', () => {
-  test('answers those who have its role in docs/api.md, and tells others which one they lack', async () => {
+describe('route authorization', () => {
+  test('enforces the role documented in docs/api.md and names the missing role', async () => {
     const routes = documented()
     expect(routes.length).toBeGreaterThan(30)
     for (const [method, path, role] of routes) {
@@ -103,14 +102,14 @@ describe('a route', () => {
         expect([route, other, await ask(method, path, other)]).toEqual([route, other, lacking])
       }
     }
-    // All of them were there to be refused: the agent still runs.
+    // None of the rejected requests took effect: the agent is still running.
     expect((await ask('GET', '/v1/status', 'rows')).status).toBe(200)
     expect((await ask('HEAD', '/v1/events', 'read')).status).toBe(200)
     expect((await ask('PUT', '/v1/facts/tag.role', 'operate', 'db')).status).toBe(204)
   })
 })
 
-test('a token that is taken out of the file ends within a second, and its streams with it', async () => {
+test('removing a token from the file revokes it and closes its streams', async () => {
   const open = async (method: string, path: string, role: string): Promise<() => boolean> => {
     const headers = { authorization: `Bearer ${tokens[role] ?? ''}` }
     const { body } = await fetch(`http://${agent.api}${path}`, { method, headers })
@@ -134,13 +133,13 @@ test('a token that is taken out of the file ends within a second, and its stream
   await until(() => events() && session())
   expect((await ask('GET', '/v1/status', 'read')).status).toBe(401)
   expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
-  // One that cannot be read takes nothing away.
+  // An unreadable tokens file revokes nothing.
   await rm(tokensFile)
   await until(() => words.some((each) => each.includes('tokens remain valid')))
   expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
 })
 
-test('what an operator changes stands in the log, with the name of the token', async () => {
+test('operator changes are logged with the name of the token', async () => {
   const requestId = expect.stringMatching(/^[0-9a-f]{16}$/)
   const deeds = () => said.filter(({ event }) => event === 'operator.acted')
   await ask('POST', '/v1/changes', 'operate', '{"kind":"found","x":1}')
@@ -154,7 +153,7 @@ test('what an operator changes stands in the log, with the name of the token', a
   ])
 })
 
-test('murmur access new makes the token that the command and programs show', async () => {
+test('murmur access new creates a token that the CLI and applications can use', async () => {
   const world = new FakeWorld()
   const path = join(base, 'home', 'token')
   world.env = { MURMUR_TOKEN_FILE: path }
@@ -175,7 +174,7 @@ test('murmur access new makes the token that the command and programs show', asy
   expect(world.err.text).toContain(`${path}: ENOENT`)
 })
 
-test('with tokens a new node opens its API to other hosts', async () => {
+test('with a tokens file, a new node may bind its API to all interfaces', async () => {
   await agent.stop('now')
   await rm(join(base, 'data'), { recursive: true })
   agent = await start({ api: '0.0.0.0:0' })
@@ -185,7 +184,7 @@ test('with tokens a new node opens its API to other hosts', async () => {
   expect(words).toEqual([expect.stringMatching(/`apiCert`.*`apiKey`/)])
 })
 
-test('a tokens file that is not valid names its lines, and starts no agent', async () => {
+test('an invalid tokens file reports the bad lines and prevents startup', async () => {
   const { line } = newGrant('bob', 'read')
   const bad = ['bob', `bob reads ${'0'.repeat(64)}`, `b/b read ${'0'.repeat(64)}`, `${line}0`]
   const { grants, problems } = readGrants(`${bad.join('\n')}\n${line} # his\r\n\n`)

@@ -1,6 +1,6 @@
 /**
- * The HTTP API over a source of the test's own: shapes, errors, the event stream, and whom it
- * refuses to answer.
+ * Tests the HTTP API against fake sources: response shapes, errors, the event stream and rejected
+ * requests.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
@@ -83,7 +83,7 @@ const view: GossipView = {
   counters: { stalls: 3, 'junk.version': 2 },
 }
 
-/** No record is held: only gossip speaks. */
+/** The ring view of a node that has no ring record yet. */
 const noRing: RingView = {
   current: null,
   clusterId: '',
@@ -111,7 +111,7 @@ const noRing: RingView = {
 }
 
 let api: Api
-/** What the agent sees. */
+/** The gossip view that the fake agent returns. */
 let seen = view
 let ring: RingView = noRing
 let record: ReturnType<ApiSources['record']>
@@ -194,7 +194,10 @@ async function ask(
   return { status: response.status, body: json ? JSON.parse(text) : text }
 }
 
-/** Listens until `events` events came, and gives the text as it came. @param then once it is heard */
+/**
+ * Returns the raw text of an event stream once `events` events have arrived.
+ * @param then called when the first chunk arrives
+ */
 async function listen(
   path: string,
   headers: Record<string, string>,
@@ -219,7 +222,7 @@ function announce(...events: string[]): void {
   for (const event of events) journal.announce({ level: 'info', event, details: {} })
 }
 
-test('status, gossip and info have their shapes', async () => {
+test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () => {
   const status = statusOf(view)
   const more = { since: new Date(START).toISOString(), api: null }
   expect((await ask('/v1/status')).body).toEqual({
@@ -255,7 +258,7 @@ test('status, gossip and info have their shapes', async () => {
   })
 })
 
-test('a node is explained by name, host id or address, the evidence in order', async () => {
+test('/v1/explain finds a node by name, host ID or address and returns the evidence', async () => {
   for (const called of ['n2', member(2, '').hostId, '127.0.0.1:7002']) {
     expect(await ask(`/v1/explain/${encodeURIComponent(called)}`)).toEqual({
       status: 200,
@@ -280,7 +283,7 @@ test('a node is explained by name, host id or address, the evidence in order', a
   }
 })
 
-test('a member of the ring that gossip has not met is explained as it is listed: down', async () => {
+test('/v1/explain reports a ring member unknown to gossip as down', async () => {
   record = founders('n7')
   for (const called of ['n7', idOf('n7'), '10.0.0.7:7946'])
     expect(await ask(`/v1/explain/${encodeURIComponent(called)}`)).toMatchObject({
@@ -295,11 +298,11 @@ test('a member of the ring that gossip has not met is explained as it is listed:
     })
 })
 
-test('who left claims its name no longer against one who is there', async () => {
+test('/v1/explain prefers a live node to a departed node with the same name', async () => {
   expect((await ask('/v1/explain/old')).body).toMatchObject({ hostId: member(6, '').hostId })
 })
 
-test('a name that two nodes claim asks for the id, an unknown one says so', async () => {
+test('an ambiguous node name gives 409, and an unknown node or route gives 404', async () => {
   expect(await ask('/v1/explain/twin')).toMatchObject({
     status: 409,
     body: {
@@ -316,7 +319,7 @@ test('a name that two nodes claim asks for the id, an unknown one says so', asyn
   })
 })
 
-test('health: alive always, ready with a reason', async () => {
+test('/livez returns 200, and /readyz returns 503 with reasons when not ready', async () => {
   expect((await ask('/livez')).status).toBe(200)
   expect((await ask('/readyz')).status).toBe(200)
   ready = false
@@ -329,7 +332,7 @@ test('health: alive always, ready with a reason', async () => {
   })
 })
 
-test('metrics tell members by liveness, counters, traffic and events, twice the same', async () => {
+test('/metrics reports members, counters, traffic and events without double counting', async () => {
   announce('member.up', 'member.up')
   await ask('/metrics')
   const { body } = await ask('/metrics')
@@ -346,7 +349,7 @@ test('metrics tell members by liveness, counters, traffic and events, twice the 
   }
 })
 
-test('facts are set and deleted, and a refusal says why', async () => {
+test('/v1/facts sets and deletes metadata, and returns the reason for a rejection', async () => {
   expect((await ask('/v1/facts/load', { method: 'PUT', body: 'x y' })).status).toBe(204)
   expect((await ask('/v1/facts/load', { method: 'DELETE' })).status).toBe(204)
   expect(commands).toEqual([
@@ -360,7 +363,7 @@ test('facts are set and deleted, and a refusal says why', async () => {
   })
 })
 
-test('the facts by which nodes go are refused, and nobody loses a name that did no harm', async () => {
+test('/v1/facts rejects reserved keys and accepts other keys', async () => {
   for (const key of ['tokens', 'ring', 'keeps'])
     expect(await ask(`/v1/facts/${key}`, { method: 'PUT', body: 'x' })).toMatchObject({
       status: 409,
@@ -371,13 +374,13 @@ test('the facts by which nodes go are refused, and nobody loses a name that did 
   expect((await ask('/v1/facts/current', { method: 'PUT', body: 'x' })).status).toBe(204)
 })
 
-test('a body over the bound is refused before it is taken in', async () => {
+test('a body over the size limit gives 413 and runs no command', async () => {
   const body = Buffer.alloc(1024 * 1024 + 1)
   expect((await ask('/v1/facts/load', { method: 'PUT', body })).status).toBe(413)
   expect(commands).toEqual([])
 })
 
-test('a key that is too long for a path is told its way', async () => {
+test('a key that is too long for the URL gets a hint to use POST', async () => {
   const { body } = await ask(`/v1/kv/shop/${'x'.repeat(20_000)}`)
   expect(body).toMatchObject({ error: { next: expect.stringContaining('POST /v1/kv/KEYSPACE') } })
 })
@@ -385,21 +388,24 @@ test('a key that is too long for a path is told its way', async () => {
 test.each([
   ['renewed', 200],
   ['lost', 503],
-])('a lock whose lease is about to end is told of once that is %s', async (fate, status) => {
-  const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
-  const answer = fetch(`http://${api.address}/v1/locks/a?wait=0`, { method: 'POST' })
-  const told = jest.fn()
-  void answer.then(told)
-  await until(() => lease.mock.calls.length > 2)
-  expect(told).not.toHaveBeenCalled()
-  if (fate === 'lost') voters.lose('a')
-  else lease.mockRestore()
-  expect((await answer).status).toBe(status)
-  await ask('/v1/locks/a?token=1', { method: 'DELETE' })
-  await (await answer).text()
-})
+])(
+  'the response for a lock with an expiring lease waits until the lease is %s',
+  async (fate, status) => {
+    const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
+    const answer = fetch(`http://${api.address}/v1/locks/a?wait=0`, { method: 'POST' })
+    const told = jest.fn()
+    void answer.then(told)
+    await until(() => lease.mock.calls.length > 2)
+    expect(told).not.toHaveBeenCalled()
+    if (fate === 'lost') voters.lose('a')
+    else lease.mockRestore()
+    expect((await answer).status).toBe(status)
+    await ask('/v1/locks/a?token=1', { method: 'DELETE' })
+    await (await answer).text()
+  },
+)
 
-test('whoever waits for a lock waits on when it is lost before it was told of', async () => {
+test('a waiter keeps waiting if the lock is lost before the grant was sent', async () => {
   const lease = jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
   const answer = await fetch(`http://${api.address}/v1/locks/a`, { method: 'POST' })
   await until(() => lease.mock.calls.length > 2)
@@ -410,14 +416,14 @@ test('whoever waits for a lock waits on when it is lost before it was told of', 
   expect(await answer.text()).toContain('"granted"')
 })
 
-test('a lock whose lease is always about to end is not kept from others', async () => {
+test('a lock whose lease is always about to expire is released with lock.majority', async () => {
   jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
   const { body } = await ask('/v1/locks/a?wait=0', { method: 'POST' })
   expect(body).toMatchObject({ error: { code: 'lock.majority' } })
   expect(voters.open).toBe(0)
 })
 
-test('an agent that is in no ring compares nothing, and says why', async () => {
+test('/v1/repair gives ring.none if the agent has no ring', async () => {
   hasten = () => Promise.resolve({ told: [], silent: [] })
   for (const body of ['{}', '{"keyspace":"shop"}'])
     expect(await ask('/v1/repair', { method: 'POST', body })).toMatchObject({
@@ -426,13 +432,16 @@ test('an agent that is in no ring compares nothing, and says why', async () => {
     })
 })
 
-test.each(['prototype', 'constructor'])('%s is a name as any other', (name) => {
-  const change = { kind: 'create', keyspace: 'shop', replication: { dc1: 1, [name]: 1 } }
-  expect(v.parse(wishes.change, change)).toMatchObject(change)
-  expect(v.is(wishes.change, { ...change, replication: { [name]: null } })).toBe(false)
-})
+test.each(['prototype', 'constructor'])(
+  '"%s" is a valid datacenter name in a replication setting',
+  (name) => {
+    const change = { kind: 'create', keyspace: 'shop', replication: { dc1: 1, [name]: 1 } }
+    expect(v.parse(wishes.change, change)).toMatchObject(change)
+    expect(v.is(wishes.change, { ...change, replication: { [name]: null } })).toBe(false)
+  },
+)
 
-test('agents on several addresses of loopback are scraped from their host', () => {
+test('loopback agents are scrape targets only for a local requester', () => {
   const members = [1, 2].map((i) => {
     const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
     return member(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
@@ -441,7 +450,7 @@ test('agents on several addresses of loopback are scraped from their host', () =
   expect([from(true).length, from(false).length]).toEqual([2, 0])
 })
 
-test('an agent that speaks HTTPS is scraped so, however the list was asked for', () => {
+test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP', () => {
   const facts = [
     { key: 'apiScheme', version: 1, value: Buffer.from('https') },
     { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
@@ -456,11 +465,11 @@ test.each([
   ['10.0.0.7', true],
   ['2001:db8::1', true],
   ['10.0.0.7:8080', false],
-])('%s as the host of a service: %s', (host, isTaken) => {
+])('the service host %s is accepted: %s', (host, isTaken) => {
   expect(v.is(wishes.service, { name: 'web', port: 80, host })).toBe(isTaken)
 })
 
-test('a name of a megabyte in a path is refused with a sentence', async () => {
+test('a 1 MiB name in the URL gives request.too-long with the limit', async () => {
   const path = `/v1/locks/${'x'.repeat(1024 * 1024)}`
   expect(await ask(path, { method: 'POST' })).toMatchObject({
     status: 400,
@@ -468,13 +477,13 @@ test('a name of a megabyte in a path is refused with a sentence', async () => {
   })
 })
 
-test('leave and drain begin to stop the agent', async () => {
+test('/v1/leave and /v1/drain start the shutdown of the agent', async () => {
   expect((await ask('/v1/leave', { method: 'POST' })).status).toBe(202)
   expect((await ask('/v1/drain', { method: 'POST' })).status).toBe(202)
   expect(stops).toEqual(['leave', 'drain'])
 })
 
-test('an event reaches a listener at once, with its number and one line of data', async () => {
+test('/v1/events sends an event immediately, with its ID and one data line', async () => {
   const heard = await listen('/v1/events', {}, 1, () => announce('member.up'))
   expect(heard).toBe(
     `id: ${START}-0\n: events of murmuration\n\nid: ${START}-1\nevent: member.up\ndata: ` +
@@ -483,13 +492,13 @@ test('an event reaches a listener at once, with its number and one line of data'
   )
 })
 
-test('who comes back with the last number gets what it missed', async () => {
+test('/v1/events replays the events after Last-Event-ID', async () => {
   announce('a', 'b', 'c')
   const text = await listen('/v1/events', { 'last-event-id': `${START}-1` }, 2)
   expect(text.match(/^event: .*$/gm)).toEqual(['event: b', 'event: c'])
 })
 
-test('what is gone is called a gap before the rest follows', async () => {
+test('/v1/events sends a gap event first if missed events were evicted', async () => {
   announce('a', 'b', 'c', 'd', 'e', 'f')
   const text = await listen('/v1/events', { 'last-event-id': `${START}-1` }, 5)
   expect(text.match(/^event: .*$/gm)).toEqual([
@@ -502,7 +511,7 @@ test('what is gone is called a gap before the rest follows', async () => {
   expect(text).toContain(`"after":"${START}-1","from":"${START}-2"`)
 })
 
-test('only the types asked for are sent', async () => {
+test('/v1/events filters by the types parameter', async () => {
   announce('z', 'member.up', 'view.changed', 'seed.joined')
   const text = await listen(
     '/v1/events?types=member.*,seed.joined',
@@ -512,7 +521,7 @@ test('only the types asked for are sent', async () => {
   expect(text.match(/^event: .*$/gm)).toEqual(['event: member.up', 'event: seed.joined'])
 })
 
-test('a listener that does not read is dropped at a bound', async () => {
+test('/v1/events disconnects a client whose unread data exceeds the limit', async () => {
   const [host, port] = api.address.split(':')
   const asked = request({ host, port, path: '/v1/events' }).end()
   asked.on('error', () => undefined)
@@ -547,7 +556,7 @@ function statusWith(
   })
 }
 
-test('what a page in a browser asks for is refused, what a program asks is not', async () => {
+test('requests with a foreign Origin or Host header are rejected', async () => {
   const evil = { origin: 'http://evil.example' }
   expect(await statusWith('POST', '/v1/leave', evil)).toBe(403)
   expect(await statusWith('GET', '/v1/status', { host: 'evil.example' })).toBe(403)
@@ -559,7 +568,7 @@ describe('forgetting a dead node', () => {
   const forget = (node: string) =>
     ask('/v1/changes', { method: 'POST', body: JSON.stringify({ kind: 'forget', node }) })
 
-  test('tells gossip that it has left', async () => {
+  test('marks the node as left in gossip', async () => {
     expect((await forget('n2')).status).toBe(202)
     const { hostId } = member(2, 'n2')
     expect(commands).toEqual([{ kind: 'ban', hostId, as: 'left' }])
@@ -569,14 +578,14 @@ describe('forgetting a dead node', () => {
     ['n1', 409, 'change.refused', /n1\b.* up\b/],
     ['twin', 409, 'node.ambiguous', /^2 .* twin: /],
     ['n9', 404, 'node.unknown', /\bn9\b/],
-  ])('%s is refused, and nothing is done', async (node, status, code, message) => {
+  ])('rejects %s and runs no command', async (node, status, code, message) => {
     const error = { code, message: expect.stringMatching(message) }
     expect(await forget(node)).toMatchObject({ status, body: { error } })
     expect(commands).toEqual([])
   })
 })
 
-test('facts that begin with tag. are the tags of a node', async () => {
+test('metadata keys with the prefix "tag." appear as node tags', async () => {
   const fact = (key: string, value: string): FactView => ({
     ...{ key, version: 1 },
     value: Buffer.from(value),
@@ -588,7 +597,7 @@ test('facts that begin with tag. are the tags of a node', async () => {
   seen = view
 })
 
-test('info tells the load that the node has told the others', async () => {
+test('/v1/info returns the load that the node gossips', async () => {
   expect((await ask('/v1/info')).body).toMatchObject({ load: null })
   const facts = [{ key: LOAD_FACT, version: 1, value: loadFactBytes(4711) }]
   seen = { ...view, members: [member(1, 'n1', { facts })] }
@@ -613,7 +622,7 @@ describe('ring and endpoints', () => {
   beforeEach(() => void (seen = owning))
   afterEach(() => void (seen = view))
 
-  test('have their shapes, and status counts the copies of a keyspace', async () => {
+  test('return the expected fields, and ownership counts the replicas of a keyspace', async () => {
     const { body } = await ask('/v1/ring')
     expect(body).toMatchObject({
       cluster: 'blue',
@@ -628,7 +637,7 @@ describe('ring and endpoints', () => {
     const copies = { nodes: [{ owns: 1 }, { owns: 1 }] }
     expect((await ask('/v1/ring?keyspace=ks&replication=dc1%3D2')).body).toMatchObject(copies)
     expect((await ask('/v1/status?keyspace=ks')).body).toMatchObject(copies)
-    // The token of 123, as published, is -7468325962851647638.
+    // The published token of the key "123" is -7468325962851647638.
     for (const key of ['key=123', 'hex=313233']) {
       expect((await ask(`/v1/endpoints?keyspace=ks&${key}`)).body).toMatchObject({
         keyspace: 'ks',
@@ -643,7 +652,7 @@ describe('ring and endpoints', () => {
     }
   })
 
-  test('the ranges of a keyspace have all their replicas, those that are down too', async () => {
+  test('/v1/ranges lists all replicas of each range, including those that are down', async () => {
     const [one, two] = [member(1, 'n1').hostId, member(2, 'n2').hostId]
     const [low, high] = ['-4611686018427387904', '4611686018427387904']
     expect((await ask('/v1/ranges?keyspace=ks&replication=dc1%3D2')).body).toEqual({
@@ -661,7 +670,7 @@ describe('ring and endpoints', () => {
         { range: [high, low], replicas: [one, two] },
         { range: [low, high], replicas: [two, one] },
       ],
-      // No record has it: nobody could say when that changes.
+      // The keyspace is not in a ring record, so there is no label for detecting changes.
       ...{ label: null, writers: [], served: [] },
     })
     const single = { ranges: [{ replicas: [one] }, { replicas: [two] }] }
@@ -678,14 +687,14 @@ describe('ring and endpoints', () => {
     ['/v1/endpoints?keyspace=ks', 'key.refused', /\bkey\b/],
     ['/v1/endpoints?keyspace=ks&hex=abc', 'key.refused', /\bkey\b/],
     ['/v1/endpoints?keyspace=ks&hex=ab&key=a', 'key.refused', /\bkey\b/],
-  ])('%s is refused', async (path, code, message) => {
+  ])('%s gives 400', async (path, code, message) => {
     const { status, body } = await ask(path)
     expect(status).toBe(400)
     expect(body).toMatchObject({ error: { code, message: expect.stringMatching(message) } })
   })
 })
 
-describe('a data plane in another process', () => {
+describe('API for an external data plane', () => {
   const half: Range = { left: MIN_TOKEN, right: { hi: 0, lo: 0 } }
   const task: CopyTask = {
     keyspace: 'shop',
@@ -711,7 +720,7 @@ describe('a data plane in another process', () => {
     })
   }
 
-  test('names a change that was asked for a moment ago, before the ring has judged it', async () => {
+  test('/v1/moves lists a change request that is not decided yet', async () => {
     const wish = { kind: 'rebalance', bar: 0.1 } as const
     ring = { ...noRing, intents: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, wish }] }
     const since = monotonic() - 5000
@@ -728,7 +737,7 @@ describe('a data plane in another process', () => {
     for (const time of times) expect(Math.abs(Date.now() - 5000 - time)).toBeLessThan(3000)
   })
 
-  test('sees what is to be copied to its node, and from whom', async () => {
+  test('/v1/moves lists the ranges to stream to this node, with their sources', async () => {
     ring = { ...noRing, copies: [pending] }
     expect((await ask('/v1/moves')).body).toMatchObject({
       moves: [],
@@ -738,7 +747,7 @@ describe('a data plane in another process', () => {
     })
   })
 
-  test('is told what stands when it connects, and what changes', async () => {
+  test('/v1/moves/events sends the current state on connect, then changes', async () => {
     ring = { ...noRing, copies: [pending] }
     const spare = { keyspace: 'shop', range: half, owners: [member(1, 'n1').hostId] }
     const text = await listen('/v1/moves/events', {}, 3, () => {
@@ -756,7 +765,7 @@ describe('a data plane in another process', () => {
     ])
   })
 
-  test('acknowledges what it was asked for, and nothing else', async () => {
+  test('accepts an acknowledgement only for a pending move', async () => {
     ring = { ...noRing, copies: [pending] }
     ownStore = storeDoor([])
     const post = { method: 'POST' }
@@ -772,7 +781,7 @@ describe('a data plane in another process', () => {
     expect(commands.length).toBe(1)
   })
 
-  test('cannot acknowledge for an agent that copies its rows itself', async () => {
+  test('rejects an acknowledgement if the agent streams its own rows', async () => {
     ring = { ...noRing, copies: [pending] }
     ownStore = undefined
     expect(await ask('/v1/moves/m1/copied', { method: 'POST' })).toMatchObject({
@@ -782,7 +791,7 @@ describe('a data plane in another process', () => {
     expect(commands).toEqual([])
   })
 
-  describe('says by which epoch it serves', () => {
+  describe('PUT /v1/store with the served epoch', () => {
     const put = (body: object) => ask('/v1/store', { method: 'PUT', body: JSON.stringify(body) })
     const refused = (status: number, code: string, more: object = {}) => ({
       status,
@@ -796,7 +805,7 @@ describe('a data plane in another process', () => {
       jest.useRealTimers()
     })
 
-    test('and may do so once the disk has that', async () => {
+    test('returns 204 once the epoch is persisted', async () => {
       const answer = put({ epoch: 7 })
       await until(() => commands.length > 0)
       expect(commands).toEqual([{ kind: 'served', epoch: 7 }])
@@ -805,7 +814,7 @@ describe('a data plane in another process', () => {
       expect((await answer).status).toBe(204)
     })
 
-    test('not before', async () => {
+    test('returns 503 if the epoch is not persisted in time', async () => {
       jest.useFakeTimers({
         doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask', 'performance'],
       })
@@ -815,7 +824,7 @@ describe('a data plane in another process', () => {
       expect(await answer).toEqual(refused(503, 'store.failed', {}))
     })
 
-    test('and is refused what is no epoch, and one that its node does not act on', async () => {
+    test('rejects a malformed epoch, a mismatched epoch, and an agent without an external store', async () => {
       expect(await put({})).toEqual(refused(400, 'store.malformed'))
       expect(await put({ epoch: '7' })).toEqual(refused(400, 'store.malformed'))
       expect(commands).toEqual([])
@@ -829,9 +838,9 @@ describe('a data plane in another process', () => {
     })
   })
 
-  test('takes part in repair where its store says so, and tells what that has deleted', async () => {
+  test('an external store can take part in repair and acknowledge dropped ranges', async () => {
     const [piece] = piecesOf({ ...record, features: 2 }, idOf('n1'), 1)
-    const { keyspace, range } = known(piece, 'a piece')
+    const { keyspace, range } = known(piece, 'a repair segment')
     const cleaned: number[] = []
     const door = storeDoor(cleaned)
     ownStore = door
@@ -846,7 +855,7 @@ describe('a data plane in another process', () => {
     const told: unknown = JSON.parse(/^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}')
     const upTo = new Date(START).toISOString()
     expect(told).toMatchObject({ keyspace, upTo, replicas: [{ hostId: idOf('n2') }] })
-    // Its listener is gone, and the round with it.
+    // The round ends because the event stream was closed.
     expect(await said).toBe(undefined)
     const late = { method: 'POST', body: '{ "reached": [] }' }
     expect(await ask('/v1/repair/1-1/compared', late)).toMatchObject({
@@ -860,12 +869,12 @@ describe('a data plane in another process', () => {
     expect(cleaned).toEqual([9])
   })
 
-  test('is told by gossip how copies get on, junk included', () => {
+  test('streaming progress is decoded from gossip, and malformed entries are ignored', () => {
     const progress = {
       ...{ move: 'm1', ranges: 4, rangesDone: 1, fraction: 0.25, bytes: 1000 },
       ...{ bytesLeft: 3000, secondsLeft: 12, waitsFor: ['n2 to come back'] },
     }
-    const value = known(copyFactBytes([progress]), 'a fact')
+    const value = known(copyFactBytes([progress]), 'the encoded progress')
     const copying = member(6, 'n6', { facts: [{ key: COPY_FACT, version: 1, value }] })
     expect(copiesIn({ ...view, members: [copying] })).toEqual([
       { name: 'n6', hostId: copying.hostId, ...progress, causes: [] },
@@ -875,7 +884,7 @@ describe('a data plane in another process', () => {
   })
 })
 
-test('as many follow events as the agent was told to let in, and others are told so', async () => {
+test('/v1/events gives events.full beyond the configured number of streams', async () => {
   const [host, port] = api.address.split(':')
   for (const path of ['/v1/events', '/v1/events']) {
     const asked = request({ host, port, path }).on('error', () => undefined)
@@ -888,6 +897,6 @@ test('as many follow events as the agent was told to let in, and others are told
   })
 })
 
-test('the status is that of now, whichever epoch is asked for', async () => {
+test('/v1/status ignores the epoch parameter', async () => {
   expect((await ask('/v1/status?epoch=99')).status).toBe(200)
 })

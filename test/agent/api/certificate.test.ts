@@ -1,4 +1,4 @@
-/** The API over HTTPS: its certificate is renewed by changing a file, and the command speaks it. */
+/** Tests the API over HTTPS: certificate reload, expiry warnings and use from the CLI. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
@@ -25,7 +25,6 @@ const root = new URL('../../../', import.meta.url).pathname
 
 let base = ''
 let agent: Agent | undefined
-/** Of the log. */
 let words: string[] = []
 
 beforeEach(async () => {
@@ -54,7 +53,7 @@ async function start(given: Readonly<Record<string, unknown>> = {}): Promise<Age
   return agent
 }
 
-/** Whose certificate it shows. */
+/** Returns the common name of the certificate that the agent presents. */
 async function shownBy({ api }: Agent): Promise<string> {
   const { port } = new URL(`http://${api}`)
   const ca = [first.cert, renewed.cert]
@@ -65,7 +64,7 @@ async function shownBy({ api }: Agent): Promise<string> {
   return String(CN)
 }
 
-test('a renewed certificate is shown without a restart, half of one is not', async () => {
+test('a renewed certificate is served without a restart, once its key is also in place', async () => {
   const started = await start()
   expect(await shownBy(started)).toBe('murmur.test')
   await writeFile(join(base, 'cert.pem'), renewed.cert)
@@ -76,7 +75,7 @@ test('a renewed certificate is shown without a restart, half of one is not', asy
   expect(await shownBy(started)).toBe('murmur.renewed')
 })
 
-test('the doctor, a metric and the log say that a certificate has ended, until it is renewed', async () => {
+test('the doctor, a metric and the log report an expired certificate until it is renewed', async () => {
   await keep(ended)
   const started = await start()
   if (!(started instanceof RunningAgent)) throw new TypeError('not run here')
@@ -101,7 +100,7 @@ test('the doctor, a metric and the log say that a certificate has ended, until i
   await until(() => found().length === 0)
 })
 
-test('its end is told from 14 days before on, of a short life from the last quarter on', async () => {
+test('the expiry warning starts 14 days ahead and becomes critical after expiry', async () => {
   const files = { apiCert: join(base, 'cert.pem'), apiKey: join(base, 'key.pem') }
   const DAY = 86_400_000
   const saidAt = async (end: number, days: number): Promise<unknown> => {
@@ -122,7 +121,7 @@ test('its end is told from 14 days before on, of a short life from the last quar
   expect(await saidAt(end, -0.1)).toEqual([true, expect.objectContaining({ daysLeft: -1 })])
 })
 
-test('files that do not belong together start no agent', async () => {
+test('startup fails if the key is missing or does not match the certificate', async () => {
   await writeFile(join(base, 'cert.pem'), renewed.cert)
   await expect(start()).rejects.toMatchObject({ code: 'certificate.refused' })
   await expect(start({ apiKey: '' })).rejects.toMatchObject({
@@ -131,12 +130,12 @@ test('files that do not belong together start no agent', async () => {
   })
 })
 
-test('a key of another kind than the certificate is told of, and replaces no pair that serves', async () => {
+test('a key of the wrong algorithm is logged and does not replace a working pair', async () => {
   const { privateKey } = generateKeyPairSync('ed25519')
   const half = { ...first, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) }
   const isSaid = (text: string) => () => words.some((each) => each.includes(text))
   await keep(half)
-  // Released agents started so.
+  // Released versions start with such a pair, so startup must not fail.
   const started = await start()
   await until(isSaid('cannot accept connections'))
   await keep(first)
@@ -146,7 +145,7 @@ test('a key of another kind than the certificate is told of, and replaces no pai
   expect(await shownBy(started)).toBe('murmur.test')
 })
 
-test('an agent tells others that it speaks HTTPS, unless it listens at a socket', async () => {
+test('an agent gossips its HTTPS scheme unless the API is on a Unix socket', async () => {
   const told = (of: Agent): string[] =>
     of.node.view(of.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
   const secure = await start()
@@ -156,7 +155,7 @@ test('an agent tells others that it speaks HTTPS, unless it listens at a socket'
   expect(told(local)).not.toContain('apiScheme')
 })
 
-test('the command asks over HTTPS with a token, and holds locks so', async () => {
+test('the CLI reads status and holds locks over HTTPS with an API token', async () => {
   await buildCommand()
   const { token, line } = newGrant('alice', 'rows')
   await writeFile(join(base, 'tokens'), line)
@@ -175,7 +174,7 @@ test('the command asks over HTTPS with a token, and holds locks so', async () =>
     return stdout
   }
   expect(JSON.parse(await call('status', '--json'))).toMatchObject({ nodes: [{ name: 'a' }] })
-  // What it runs has inherited the connection, and still the lock is granted and given back.
+  // The child process inherits the connection. The lock must still be granted and released.
   expect(await call('lock', 'nightly', '--', 'sh', '-c', 'echo held $MURMUR_LOCK')).toBe(
     'held nightly\n',
   )

@@ -1,4 +1,7 @@
-/** Certificates of nobody, for localhost and 127.0.0.1, with their keys: two until 2126, one of 2024. */
+/**
+ * Self-signed test certificates and keys for localhost and 127.0.0.1. Two are valid until 2126, and
+ * one expired on 2025-01-01.
+ */
 
 export interface Pem {
   readonly cert: string

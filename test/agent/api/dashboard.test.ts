@@ -1,7 +1,6 @@
 /**
- * The dashboard as an operator has it, in a real browser: what the cluster can do without, why a node was
- * away, when a node will have left, who holds a lock; changes that are asked for there; and an agent that
- * is cut off. Where there is no Chromium this is skipped, and says so.
+ * Tests the dashboard of a live cluster in Chromium: failure tolerance, outage history, locks,
+ * operator actions and loss of the agent. Skipped if Chromium is not installed.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -24,7 +23,7 @@ import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.
 import { PATIENCE, until } from '../../until.js'
 import { largeRing } from '../large-ring.js'
 
-/** Most bytes of the page, as a proxy or a slow line would carry it. */
+/** Size budget of the page after compression. */
 const MOST = 80 * 1024
 const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
 const PHONE = { viewport: { width: 390, height: 844 } }
@@ -34,7 +33,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   const cluster = new LiveCluster()
   let browser: Browser
   let page: Page
-  /** Of the page, whatever it asked for. */
+  /** Every URL that the page requested. */
   const asked: string[] = []
 
   beforeAll(async () => {
@@ -69,7 +68,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   const press = (name: string | RegExp, on = page): Promise<void> =>
     on.getByRole('button', { name, exact: true }).click()
 
-  /** Waits until the last column of the node table has this answer for so many nodes. */
+  /** Waits until `count` rows of the node table show `answer` in the last column (safe to stop). */
   const canStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
     on
       .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })
@@ -78,7 +77,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
   const showsFigure = (title: string, value: RegExp): Promise<void> =>
     page.locator('.figure', { hasText: title }).locator('.value', { hasText: value }).waitFor()
 
-  /** A key that a node keeps. */
+  /** Returns a key that has a replica on the node. */
   async function keyOn(node: string): Promise<string> {
     for (let i = 0; ; i++) {
       const answer = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
@@ -86,7 +85,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     }
   }
 
-  test('says that all is well and what may fail, and asks nobody but its agent', async () => {
+  test('shows a healthy cluster and which nodes can stop, and contacts only its own agent', async () => {
     await canStop(page, 'yes', 5)
     await showsFigure('Under-replicated ranges', /^0 of 80$/)
     expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
@@ -101,15 +100,15 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     expect(gzipSync(file).length).toBeLessThan(MOST)
   })
 
-  test('shows the services beside the agents, and why one is not up', async () => {
+  test('lists registered services with their state and the reason for it', async () => {
     expect((await cluster.ask('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
     await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
     await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
-    // What happened is said in words, not in the codes of the log.
+    // Events are shown as readable text, not as event codes.
     await page.locator('.events').getByText('Ring changed').first().waitFor()
   })
 
-  test('writes a row, and shows which replica has which version', async () => {
+  test('writes a row and shows the version on each replica', async () => {
     const versions = (pattern: RegExp) => page.getByRole('row', { name: pattern })
     await versions(/^n\d, n\d, n\d \D+$/).waitFor()
     await press('Write user:17')
@@ -119,19 +118,19 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const put = deferred<Route>()
     await page.route(/kv\/shop\/user%3A17$/, (route) => put.resolve(route), { times: 1 })
     await dialog.getByRole('button', { name: 'Write user:17' }).click()
-    // A key that is hit while it is under way does not cost its answer.
+    // A keystroke while the write is in flight must not discard the response.
     await dialog.getByLabel('Value').press('m')
     await (await put.promise).continue()
     await says('Row written.')
     await press('Close')
     await versions(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
-    // What others write is shown too.
+    // Writes by other clients appear too.
     await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
     await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     await versions(/ Grace$/).waitFor()
   })
 
-  test('changes a setting of several lines without spoiling it', async () => {
+  test('edits a multi-line setting without corrupting it', async () => {
     const value = async (): Promise<unknown> =>
       JSON.parse((await cluster.ask('config', 'get', 'app.flags', '--json', '--api', 'n1')).out)
     const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
@@ -153,7 +152,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('asks again for ranges that an agent had no room to tell', async () => {
+  test('retries the ranges request after api.full', async () => {
     const own = await browser.newPage()
     let refusals = 0
     await own.route(/v1\/ranges/, async (route) => {
@@ -167,13 +166,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('looks again for an event that came while it was asking, whatever its clock does', async () => {
+  test('refreshes again if an event arrives during a refresh, even if the clock jumps back', async () => {
     const own = await browser.newPage()
     await own.clock.install({ time: 0 })
     await own.clock.pauseAt(60_000)
     const held: Route[] = []
     await own.route(/v1\/access/, (route) => void held.push(route))
-    // The end of a stream calls for a view, as an event does.
+    // The end of the event stream triggers a refresh, as an event does.
     const stream = new Promise<Route>((resolve) => void own.route(/v1\/events/, resolve))
     await own.goto(cluster.url('n1'))
     await until(async () => (await own.clock.runFor(50), held.length === 1))
@@ -189,7 +188,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('takes no silence for an answer, no other day for today, and no wrong clock for right', async () => {
+  test('reports missing responses as unknown, shows old dates in full, and tolerates a wrong browser clock', async () => {
     const silent = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
     const replicas = [{ ...silent, found: false, value: null, encoding: 'utf8' }]
     const intents = [{ id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' }]
@@ -220,7 +219,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     ])
   })
 
-  test('stops no other agent that has its address by now', async () => {
+  test('does not stop a different agent that now has the same address', async () => {
     const own = await open(cluster.url('n1'))
     await press('n1', own)
     await press('Stop n1 for a restart', own)
@@ -237,13 +236,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('has its tab show the state also while it is hidden', async () => {
+  test('updates the tab title with the state while the tab is hidden', async () => {
     const own = await browser.newPage()
     await own.clock.install()
     await own.goto(cluster.url('n1'))
     const heading = known(await own.getByRole('heading', { level: 1 }).textContent(), 'a heading')
     await until(async () => (await own.title()).startsWith(heading), 'the state in the tab')
-    // What a browser says of a tab behind another one.
+    // Simulates a background tab.
     await own.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
       document.dispatchEvent(new Event('visibilitychange'))`)
     await own.route(/v1\//, (route) => route.abort())
@@ -253,12 +252,12 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('asks for a change once, and only after its preview was seen', async () => {
+  test('submits a change only once, and only after its preview was shown', async () => {
     const sent: string[] = []
     const hold = async (route: Route): Promise<void> => {
       const request = route.request()
       if (request.method() !== 'GET') sent.push(`${request.method()} ${request.postData() ?? ''}`)
-      // For as long as it takes to press once more.
+      // Keeps the request in flight long enough for a second key press.
       if (request.method() === 'DELETE') await sleep(500)
       await route.continue()
     }
@@ -266,10 +265,10 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await press('Create a keyspace')
     const dialog = page.getByRole('dialog')
     await dialog.getByLabel('Name').fill('unwanted')
-    // The preview is there before the second click.
+    // The preview arrives before the second click.
     await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
     await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()
-    // On a busy page a letter and Enter come without a frame between them.
+    // On a busy page, a keystroke and Enter can arrive with no render between them.
     await page.evaluate(`(async () => {
       const field = document.querySelector('dialog [name=name]')
       field.value = 'unseen'
@@ -293,7 +292,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await page.unroute('**/v1/**', hold)
   })
 
-  test('says which node must not be restarted, and later why one was away', async () => {
+  test('shows which nodes are unsafe to restart during an outage, and its cause afterwards', async () => {
     const key = await keyOn('n3')
     await page.getByRole('searchbox', { name: 'Key' }).fill(key)
     await press('Find')
@@ -317,7 +316,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     const removal = page.getByRole('button', { name: /^Remove/ })
     expect(await removal.count()).toBe(0)
     await press('n3')
-    // Every range has a majority: whoever looks at the node itself may remove it.
+    // Every range still has a quorum, so the node's detail view offers removal.
     await removal.waitFor()
     await press('n3')
     await canStop(page, 'no', 4)
@@ -329,12 +328,13 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await press('n3')
   })
 
-  test('shows who holds a lock, and that it changes hands', async () => {
+  test('shows the holder of a lock and updates when the holder changes', async () => {
     const row = (holder: string) =>
       page.getByRole('row', { name: new RegExp(`^report ${holder} `) })
     const first = cluster.start('lock', 'report', '--api', 'n1', 'sleep', '600')
     await row('n1').waitFor()
-    // As while voters are silent: the page looks each second, and an answer about locks takes longer.
+    // Simulates unresponsive lock voters: the page polls every second, and /v1/locks takes longer
+    // than that.
     const unsettled = async (route: Route): Promise<void> => {
       const response = await route.fetch()
       const json: unknown = await response.json()
@@ -350,7 +350,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await page.unrouteAll({ behavior: 'ignoreErrors' })
   })
 
-  test('decommissions a node that is told by name, and says when that is done', async () => {
+  test('decommissions a node and shows when that is complete', async () => {
     await press('n5')
     await press('Decommission n5')
     const dialog = page.getByRole('dialog')
@@ -362,12 +362,12 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
   })
 
-  test('is dragged back to the moment when n3 was down, and n5 still there', async () => {
+  test('the timeline goes back to when n3 was down and n5 was still a member', async () => {
     const picture = page.getByRole('img', { name: /^Ring of 5 nodes .* n3 down/ })
     await page.getByRole('slider').focus()
     await until(async () => {
       await page.keyboard.press('ArrowLeft')
-      // A key goes one moment back. Its ring comes from the agent, and the next key must not overtake it.
+      // Each key press goes one step back. Wait for that ring to load before the next press.
       await page.locator('[aria-busy=false] > [role=img]').waitFor()
       return (await picture.count()) === 1
     })
@@ -376,7 +376,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await picture.waitFor({ state: 'detached' })
   })
 
-  test('stays at the ring of an earlier moment when the ring changes', async () => {
+  test('the timeline stays at the selected time when the ring changes', async () => {
     const own = await browser.newPage()
     const streams: Route[] = []
     await own.route(/v1\/events/, (route) => void streams.push(route))
@@ -394,7 +394,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await own.close()
   })
 
-  test('says why there is no ring of a time that its agent has forgotten', async () => {
+  test('the timeline shows the error if the agent has trimmed that history', async () => {
     const own = await browser.newPage()
     await own.route(/v1\/ranges.*epoch=/, async (route) => {
       const error = { code: 'history.trimmed', message: 'It has no such record.', next: 'Later.' }
@@ -411,8 +411,8 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
 
   test.each([
     ['on a phone', PHONE],
-    ['in the dark', { colorScheme: 'dark' as const }],
-  ])('is clean and fits %s', async (_, look) => {
+    ['in dark mode', { colorScheme: 'dark' as const }],
+  ])('has no accessibility violations and no horizontal overflow %s', async (_, look) => {
     const other = await open(cluster.url('n2'), look)
     await press('n1', other)
     await says('n1 has been up since n2 first saw it.', other)
@@ -424,7 +424,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await other.close()
   })
 
-  test('of an agent that is cut off says so, and of one that is dead whom to ask', async () => {
+  test('shows when its agent is isolated or dead, and links to the other agents', async () => {
     await page.getByText('Other agents').click()
     const others = page.getByRole('banner').getByRole('link')
     expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
@@ -438,7 +438,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
   })
 
-  test('shows 300 nodes by rack, and by name those that are away', async () => {
+  test('groups 300 nodes by rack and lists those that are down by name', async () => {
     const ring = largeRing(300, ['n7', 'n44'])
     const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(ring))
     const other = await open(`http://${api.address}/`, PHONE)
@@ -451,7 +451,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await until(async () => (await names()).join() === 'n217')
     await press('n217', other)
     await other.getByRole('searchbox', { name: 'Find nodes' }).fill('')
-    // Whoever is sent the address sees the same node.
+    // The URL restores the selected node.
     const sent = await open(other.url(), PHONE)
     await sent.getByRole('button', { name: 'n217', expanded: true }).waitFor()
     await sent.close()
@@ -463,7 +463,7 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     await api.close()
   })
 
-  test('asks for a token, and shows changes to those alone who may operate', async () => {
+  test('prompts for an API token and shows actions only to the operate role', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
     const [reader, operator] = [newGrant('ann', 'read'), newGrant('bob', 'operate')]
     const tokensFile = join(folder, 'tokens')
@@ -483,10 +483,11 @@ here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
     let requests = 0
     waiting.on('request', () => requests++)
     await waiting.clock.runFor(20_000)
-    // The stream of events may have been refused before the page knew that it needs a token.
+    // The event stream may retry once if it was rejected before the page learned that it needs a
+    // token.
     expect(requests).toBeLessThanOrEqual(1)
     await waiting.close()
-    // As it may come from a chat: no header can hold the last character.
+    // A token pasted from a chat may end in a zero-width space, which is invalid in a header.
     await signIn('wrong\u200b')
     await says(/does not recognize/, other)
     await signIn(reader.token)

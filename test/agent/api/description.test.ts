@@ -1,4 +1,4 @@
-/** The description of the API, compared with the answers of an agent that runs. */
+/** Validates the responses of a running agent against its OpenAPI document. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
@@ -61,7 +61,10 @@ function ask(method: string, path: string, body?: unknown): Promise<Response> {
   return fetch(`http://${agent.api}${path}`, { method, ...(body !== undefined && { body: text }) })
 }
 
-/** With no field beyond those described: what an agent says besides would be missed. */
+/**
+ * Sets `additionalProperties: false` on every object schema, so that undocumented fields fail
+ * validation.
+ */
 function closed(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(closed)
   if (typeof schema !== 'object' || schema === null) return schema
@@ -70,7 +73,7 @@ function closed(schema: unknown): unknown {
   return Object.fromEntries(isObject ? [['additionalProperties', false], ...all] : all)
 }
 
-/** The check of what a route answers, or of each item of a stream. */
+/** Compiles the schema of a route's response, or of each stream item if `part` is 'x-item'. */
 function shapeOf(route: string, status: number, type: string, part = 'schema'): ValidateFunction {
   const [method = '', path = ''] = route.replaceAll(/:(\w+)/g, '{$1}').split(' ')
   const { responses } = known(document.paths[path]?.[method.toLowerCase()], route)
@@ -90,11 +93,14 @@ async function compare(route: string, path: string, body?: unknown): Promise<str
   return `${status} ${isRight ? 'as described' : ajv.errorsText(check.errors)}`
 }
 
-test('is an OpenAPI document', async () => {
+test('/v1/openapi.json is a valid OpenAPI document', async () => {
   expect(await new Validator().validate(served)).toEqual({ valid: true })
 })
 
-/** What a program was written against that stands there no more, each by its place in the document. */
+/**
+ * Returns the paths of all values of the old document that are missing or changed in the new one.
+ * Prose is ignored.
+ */
 function missing(before: unknown, now: unknown, place = ''): readonly string[] {
   if (/\/(description|summary|title|version)$/.test(place)) return []
   if (typeof before !== 'object' || before === null)
@@ -105,7 +111,10 @@ function missing(before: unknown, now: unknown, place = ''): readonly string[] {
   )
 }
 
-/** Of a list by what its items say, for their places may change. */
+/**
+ * Like `Object.entries`, but keys array items by name or value if possible, because their order may
+ * change.
+ */
 function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
   if (typeof value !== 'object' || value === null) return []
   if (!Array.isArray(value)) return Object.entries(value)
@@ -127,7 +136,7 @@ test('the comparison with a released API reports a missing route', () => {
   expect(missing({ paths: { '/v1/old': { get: { operationId: 'old' } } } }, served)).toHaveLength(1)
 })
 
-describe('is how an agent answers', () => {
+describe('responses match the OpenAPI document', () => {
   const plain = Object.entries<Declared>(routes).filter(
     ([route, { answers }]) =>
       /^GET [^:]+$/.test(route) &&
@@ -168,7 +177,7 @@ describe('is how an agent answers', () => {
     expect(await compare(route, path, body)).toBe(`${status} as described`)
   })
 
-  test('a lock of a session, which is no stream', async () => {
+  test('POST /v1/locks/:name with a session returns plain JSON', async () => {
     const body: ReadableStream<Uint8Array> | null = (await ask('POST', '/v1/sessions')).body
     const stream = body?.getReader()
     const first = new TextDecoder().decode((await stream?.read())?.value)

@@ -1,11 +1,11 @@
-/** Streams whose clients take nothing. */
+/** Tests backpressure on streaming HTTP responses. */
 import { expect, test } from '@jest/globals'
 import { createServer, request, type IncomingMessage, type ServerResponse } from 'node:http'
 import { known } from '../../../src/base/assert.js'
 import { Listeners } from '../../../src/agent/api/listeners.js'
 import { until } from '../../until.js'
 
-test('a client that works on but reads nothing stays for as long as it is connected', async () => {
+test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {
   const beat = 'x'.repeat(1 << 16)
   const listeners = new Listeners(1 << 20, 1, { type: 'text/plain', beat, every: 1, held: true })
   let stream: ServerResponse | undefined
@@ -21,7 +21,7 @@ test('a client that works on but reads nothing stays for as long as it is connec
   const asked = request({ port, agent: false }).end()
   const answer = await new Promise<IncomingMessage>((resolve) => asked.on('response', resolve))
   await until(() => stream?.writableNeedDrain === true)
-  // Many beats later, and after the server's patience with silent connections.
+  // Waits for many heartbeats, and past the server's idle timeout.
   await new Promise((resolve) => setTimeout(resolve, 200))
   expect([gone, listeners.size]).toEqual([false, 1])
   expect(stream?.writableLength).toBeLessThan(1 << 20)
@@ -31,7 +31,7 @@ test('a client that works on but reads nothing stays for as long as it is connec
   await new Promise((resolve) => server.close(resolve))
 })
 
-/** A stream, and its client. */
+/** Opens a stream and returns its server side and its client side. */
 async function opened(listeners: Listeners) {
   let stream: ServerResponse | undefined
   const server = createServer((_, response) => {
@@ -50,7 +50,7 @@ async function opened(listeners: Listeners) {
   return { stream: known(stream, 'a stream'), answer, close }
 }
 
-test('a client that reads is told much at once, again and again', async () => {
+test('a client that reads survives repeated bursts above the buffer limit', async () => {
   const listeners = new Listeners(1000)
   const { stream, answer, close } = await opened(listeners)
   let size = 0
@@ -64,7 +64,7 @@ test('a client that reads is told much at once, again and again', async () => {
   close()
 })
 
-test('a client that does not read is dropped, however much it is told at once', async () => {
+test('a client that does not read is disconnected, even if the data comes in bursts', async () => {
   const listeners = new Listeners(1000)
   const { stream, close } = await opened(listeners)
   for (let turn = 0; turn < 100 && !stream.destroyed; turn++) {

@@ -1,7 +1,6 @@
 /**
- * A fleet that Prometheus watches, with the real program: it finds all agents by one of them, each
- * finding of the doctor has an alert that fires and leads to its section of the runbook, and the board
- * asks for what there is. Where there is no Prometheus, this is skipped, and says so.
+ * Runs a real Prometheus against agents to test service discovery, the alert rules and the queries
+ * of the Grafana dashboard. Skipped if Prometheus is not installed.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
@@ -23,7 +22,7 @@ const path = process.env['PATH'] ?? ''
 const [prometheus, promtool] = [onPath('prometheus', path), onPath('promtool', path)]
 const isHere = prometheus !== null && promtool !== null
 
-/** Longer than any alert waits. */
+/** Longer than the `for` duration of any alert. */
 const EVAL_TIME = '25h'
 
 const target = v.looseObject({ labels: v.record(v.string(), v.string()), health: v.string() })
@@ -52,7 +51,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     agents = [first, await start('n2', { rack: 'r2', seeds: [first.address] })]
     const given = readFileSync(join(deploy, 'prometheus/prometheus.yml'), 'utf8')
     const entry = / *- url: .*\n/.exec(given)?.[0] ?? ''
-    // Both tell of both, and neither is scraped twice for that.
+    // Both agents list both targets. Neither may be scraped twice.
     const entries = agents.map(({ api }) => entry.replace('127.0.0.1:7980', api))
     const config = given.replace(entry, entries.join('')).replace('15s', '1s')
     writeFileSync(join(folder, 'rules.yaml'), readFileSync(join(deploy, 'prometheus/rules.yaml')))
@@ -76,7 +75,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     rmSync(folder, { recursive: true, force: true })
   })
 
-  /** What it answers, undefined while it does not. */
+  /** Returns undefined if Prometheus is not up yet or the request fails. */
   const ask = async <S extends v.GenericSchema>(
     question: string,
     schema: S,
@@ -88,7 +87,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
   const query = async (expression: string): Promise<readonly unknown[] | undefined> =>
     (await ask(`query?query=${encodeURIComponent(expression)}`, found))?.data.result
 
-  test('finds all agents by one of them, and scrapes them', async () => {
+  test('discovers all agents and scrapes each once', async () => {
     const seen = async (): Promise<unknown[]> => {
       const all = (await ask('targets?state=active', targets))?.data.activeTargets ?? []
       const up = all.filter(({ health }) => health === 'up').map(({ labels }) => labels)
@@ -103,7 +102,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     )
   })
 
-  test('has the findings of the doctor for as long as they last', async () => {
+  test('has a series for each finding until the finding clears', async () => {
     const none = 'count(murmur_findings{code="ring.none",grave="false"}) == 2'
     await until(async () => (await query(none))?.length === 1, 'both say that there is no ring')
     agents[0]?.command({ kind: 'found' })
@@ -111,13 +110,13 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     await until(async () => (await query(any))?.length === 0, 'nobody says so any more')
   })
 
-  test('has the name of the node that a finding is about', async () => {
+  test('labels a finding with the affected node', async () => {
     await agents.pop()?.stop('now')
     const down = 'murmur_findings{code="node.down",node="n2"}'
     await until(async () => (await query(down))?.length === 1, 'n2 is said to be down')
   })
 
-  test('knows all that the board asks for', async () => {
+  test('accepts every query of the Grafana dashboard, and its metrics exist', async () => {
     const text = readFileSync(join(deploy, 'grafana/murmuration.json'), 'utf8')
     const { panels } = v.parse(board, JSON.parse(text))
     const metrics = await (await fetch(`http://${agents[0]?.api ?? ''}/metrics`)).text()
@@ -132,7 +131,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     }
   })
 
-  test('shows on the board the first death that an agent hears of', async () => {
+  test('the Grafana events query shows the first member.down event', async () => {
     const text = readFileSync(join(deploy, 'grafana/murmuration.json'), 'utf8')
     const { panels } = v.parse(board, JSON.parse(text))
     const queries = panels.flatMap((panel) => panel.targets)
@@ -141,7 +140,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     expect(JSON.stringify(await query(`${asked} >= 1`))).toContain('"event":"member.down"')
   })
 
-  test('has an alert for every finding, which fires and leads to its section', () => {
+  test('fires an alert with a runbook link for every finding', () => {
     const codes = Object.entries(FINDINGS)
     const suite = {
       rule_files: [join(deploy, 'prometheus/rules.yaml')],
@@ -181,7 +180,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
   test.each([
     ['all agents of a cluster are silent', 0, [{ cluster: 'blue' }]],
     ['one of them answers', 1, []],
-  ])('has an alert for silence, where %s', (_, up, silent) => {
+  ])('evaluates the agents.silent alert when %s', (_, up, silent) => {
     const series = (agent: string, value: number) => {
       return { series: `up{job="murmur",cluster="blue",agent="${agent}"}`, values: `${value}x20` }
     }
@@ -206,7 +205,10 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     expect(tried(suite)).toContain('SUCCESS')
   })
 
-  /** What promtool says of tests of the rules. @throws where one fails */
+  /**
+   * Runs `promtool test rules` and returns its output.
+   * @throws if a test fails
+   */
   function tried(suite: object): string {
     const file = join(folder, 'suite.yaml')
     // JSON is YAML.
@@ -216,14 +218,17 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
   }
 })
 
-/** What an agent finds of itself alone is told with its name, all else with that of the node it is about. */
+/**
+ * Returns the label that names the subject of an alert: the database, the reporting agent for local
+ * findings, or else the affected node.
+ */
 function whoseOf(code: string): Readonly<Record<string, string>> {
   if (code === 'database.unwritable') return { database: 'shop' }
   const isOwn = /^(seed\.foreign|program\.too-old|ring\.(none|several|founding|too-large))$/
   return isOwn.test(code) ? { agent: 'n1' } : { node: 'n3' }
 }
 
-/** Free a moment ago: Prometheus does not say which one it takes by itself. */
+/** Picks a port in advance, because Prometheus does not report an ephemeral port that it chose. */
 function freePort(): Promise<number> {
   const server = createServer()
   return new Promise((resolve) => {

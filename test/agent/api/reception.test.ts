@@ -1,4 +1,4 @@
-/** The API under ten times as many connections as it takes. */
+/** Tests the connection limit of the HTTP API. */
 import { afterEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer, get, type RequestListener } from 'node:http'
@@ -6,14 +6,13 @@ import { connect, type AddressInfo, type Socket } from 'node:net'
 import { Reception } from '../../../src/agent/api/reception.js'
 import { until } from '../../until.js'
 
-/** Undone after each test. */
 const undo: (() => unknown)[] = []
 
 afterEach(async () => {
   for (const step of undo.splice(0)) await step()
 })
 
-/** Answers at once, but for /slow, whose answer never ends. */
+/** Starts a server and returns its port. The response to /slow never ends. */
 async function api(most: number, isTerse = false): Promise<number> {
   const server = createServer()
   new Reception(
@@ -52,30 +51,30 @@ async function asked(port: number): Promise<{ status: number | undefined; text: 
   })
 }
 
-test('those who connect and never finish a request keep nobody out', async () => {
+test('clients that never finish a request do not lock out others', async () => {
   const port = await api(4)
   const crowd = Array.from({ length: 40 }, () => client(port, 'GET / HT'))
   await Promise.all(crowd.slice(0, 30).map((socket) => once(socket, 'close')))
   expect(await asked(port)).toEqual({ status: 200, text: 'here' })
 })
 
-test('where all are being answered, one more is told so at once', async () => {
+test('a client beyond the limit gets api.full if all connections are busy', async () => {
   const port = await api(2)
   const slow = [0, 1].map(() => client(port, 'GET /slow HTTP/1.1\r\nhost: a\r\n\r\n'))
-  // Both have their first bytes of an answer: they are being served.
+  // Both have received part of a response, so both count as busy.
   await Promise.all(slow.map((socket) => once(socket, 'data')))
   const { status, text } = await asked(port)
   expect([status, text]).toEqual([503, expect.stringContaining('"code":"api.full"')])
 })
 
-test('one more hears nothing where a refusal might be taken for an answer', async () => {
+test('in terse mode, a client beyond the limit is reset without a response', async () => {
   const port = await api(1, true)
   const slow = client(port, 'GET /slow HTTP/1.1\r\nhost: a\r\n\r\n')
   await once(slow, 'data')
   await expect(asked(port)).rejects.toMatchObject({ code: 'ECONNRESET' })
 })
 
-test('answers that wait behind another one end with their connection', async () => {
+test('pipelined responses are closed when their connection closes', async () => {
   const server = createServer()
   let open = 0
   const answer: RequestListener = (_, response) => {

@@ -1,4 +1,7 @@
-/** What a watcher of the ring is told after a recovery, which numbers records anew. */
+/**
+ * Tests the stream of ring records after a cluster recovery, which reuses epoch numbers. Event IDs
+ * get one leading zero per recovery.
+ */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
 import { known } from '../../../src/base/assert.js'
@@ -14,7 +17,8 @@ function next(held: EncodedRecord, name: string): EncodedRecord {
   return after(held, [{ kind: 'create', name, replication: network({ dc1: 1 }) }])
 }
 
-// Three of five had gone on to epoch 5. The others had epoch 3, and are recovered.
+// Three of five nodes reached epoch 5 and were lost. The other two were at epoch 3, and recovery
+// gives them a new epoch 4.
 const second = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'))
 const third = next(second, 'a')
 const made = recoverRing(third, ['n1', 'n2'].map(idOf))
@@ -46,7 +50,7 @@ afterAll(() => {
   server.close().closeAllConnections()
 })
 
-/** The ids of the events that come at once. */
+/** Returns the event IDs in the first chunk of the stream, or ['trimmed'] on 410. */
 async function told(query: string, last?: string): Promise<readonly string[]> {
   const headers: Record<string, string> = last === undefined ? {} : { 'last-event-id': last }
   const answer = await fetch(url + query, { headers })
@@ -56,25 +60,25 @@ async function told(query: string, last?: string): Promise<readonly string[]> {
   return []
 }
 
-test('whoever has seen epochs that the survivors never had is told those that have their numbers now', async () => {
+test('a watcher that saw lost epochs receives the records that reuse their numbers', async () => {
   history = lost
   expect(await told('?from=2')).toEqual(['1', '2', '3', '4', '5'])
   history = [second, third, fourth]
   expect(await told('', '5')).toEqual(['3', '04'])
   expect(await told('', '3')).toEqual(['3', '04'])
-  // It has seen the recovery, or asks for what there is now.
+  // These watchers have already seen the recovery, or start from the current history.
   expect(await told('', '04')).toEqual(['04'])
   expect(await told('?from=4')).toEqual(['3', '04'])
   expect(await told('?from=5')).toEqual(['04'])
   expect(await told('')).toEqual(['3', '04'])
 })
 
-test('an agent that knows of no recovery tells nothing of before it to whoever does', async () => {
+test('an agent unaware of a recovery sends no old records to a watcher that saw it', async () => {
   history = lost
   expect(await told('', '04')).toEqual(['04'])
 })
 
-test('where nothing before the recovery is kept, all that came of it is told', async () => {
+test('if the history starts at the recovery, a watcher receives all records since then', async () => {
   history = [fourth]
   expect(await told('', '3')).toEqual(['3', '04'])
   expect(await told('', '5')).toEqual(['3', '04'])
@@ -82,7 +86,7 @@ test('where nothing before the recovery is kept, all that came of it is told', a
   expect(await told('?from=5')).toEqual(['04'])
 })
 
-test('a watcher waits until its agent knows where the recovery began, and misses no record of it', async () => {
+test('a watcher waits while the agent fetches history, and misses no record after the recovery', async () => {
   const [fifth, sixth] = [next(fourth, 'd'), next(next(fourth, 'd'), 'e')]
   recalls = true
   history = [fifth]
@@ -101,7 +105,7 @@ test('a watcher waits until its agent knows where the recovery began, and misses
   expect(ids).toEqual(['4', '04', '05', '06'])
 })
 
-test('whoever asks for an epoch that is still fetched is told from there on, and not from the recovery', async () => {
+test('a watcher of an epoch that is still being fetched starts there, not at the recovery', async () => {
   const fifth = next(fourth, 'd')
   recalls = true
   history = [next(fifth, 'e')]
@@ -117,7 +121,7 @@ test('whoever asks for an epoch that is still fetched is told from there on, and
   expect(ids).toEqual(['4', '05', '06'])
 })
 
-test('an id is the number of its epoch for every program, and for agents of earlier releases', () => {
+test('an event ID encodes the recovery generation and still parses as the epoch number', () => {
   expect(['-1', '0', '00', '12', '012', '0010'].map(placeOf)).toEqual([
     { epoch: -1, generation: 0 },
     { epoch: 0, generation: 0 },

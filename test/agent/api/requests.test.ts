@@ -1,6 +1,6 @@
 /**
- * Requests are carried out as they were meant or refused by name, pages of other sites are refused,
- * and all that the command of the first release sends is understood.
+ * Tests request validation in the HTTP API: unknown parameters, body limits and encodings,
+ * cross-site requests, and compatibility with the CLI of the first release.
  */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { once } from 'node:events'
@@ -18,10 +18,10 @@ import { Journal } from '../../../src/agent/events/journal.js'
 import { founders, withKeyspace } from '../../cluster/fixture.js'
 
 let api: Api
-/** What was done, each in a word. */
+/** The actions that reached the fake agent. */
 let done: string[] = []
 let held: EncodedRecord | undefined
-/** Of rows that were put. */
+/** The values of the rows that were written. */
 let values: string[] = []
 
 function did(what: string): undefined {
@@ -30,7 +30,6 @@ function did(what: string): undefined {
 
 const busy = Promise.resolve({ kind: 'busy' })
 
-/** Lines of the log. */
 let logged: string[] = []
 const LOG = { say: (_: string, text: string) => void logged.push(text), writes: () => false }
 
@@ -125,7 +124,7 @@ const changes = [
 
 test.each<[string, string, unknown, number]>([
   ['POST', '/v1/changes', { kind: 'found' }, 202],
-  // There is no ring to change: but what is wished for was understood.
+  // 409 shows that the request was parsed: it fails only because there is no ring.
   ...changes.flatMap((change): [string, string, unknown, number][] => [
     ['POST', '/v1/changes', change, 409],
     ['POST', '/v1/changes', { ...change, dry: true }, 409],
@@ -139,12 +138,12 @@ test.each<[string, string, unknown, number]>([
   ['DELETE', '/v1/kv/shop/a?level=QUORUM&seen=7.1', undefined, 503],
   ['POST', '/v1/kv/shop?level=QUORUM', { put: [['a', '1']] }, 200],
   ['POST', '/v1/kv/shop?level=QUORUM', { get: ['a'] }, 200],
-])('the released command asks %s %s with %j', async (method, path, body, status) => {
+])('accepts %s %s with body %j from the released CLI', async (method, path, body, status) => {
   const json = body === undefined ? '' : JSON.stringify(body)
   expect(await send(method, path, json)).toMatchObject({ status })
 })
 
-describe('what is not understood is refused by its name, and nothing is done', () => {
+describe('unsupported input gives a 400 that names it, and has no effect', () => {
   const conditions = ['If-None-Match', 'If-Match', 'If-Unmodified-Since', 'Content-Range']
   test.each([
     ...conditions.flatMap((name) => [
@@ -179,18 +178,18 @@ describe('what is not understood is refused by its name, and nothing is done', (
 })
 
 test.each(['reason=deploy', 'deploy of laundry', 'the kernel is unsafe', 'dry=false'])(
-  'a body that sets no condition keeps no agent from stopping: %s',
+  '/v1/drain ignores a body that sets no condition: %s',
   async (body) => expect((await send('POST', '/v1/drain', body)).status).toBe(202),
 )
 
-test('a key with half a character is written and deleted as released agents did, with a warning', async () => {
+test('a key with a lone surrogate is written and deleted as in released versions, with a warning', async () => {
   await send('POST', '/v1/kv/shop', JSON.stringify({ put: [['caf\ud83d', 'cut']] }))
   await send('POST', '/v1/kv/shop', JSON.stringify({ delete: ['caf\ud83d'] }))
   expect(values).toEqual(['cut', ''])
   expect(logged).toEqual([expect.stringContaining('lone surrogate')])
 })
 
-test('a key with half a character is not written over the row of another key', async () => {
+test('a key with a lone surrogate does not overwrite another key of the batch', async () => {
   const put = [
     ['caf\udce9', 'half'],
     ['caf\ufffd', 'whole'],
@@ -201,13 +200,13 @@ test('a key with half a character is not written over the row of another key', a
   expect(values).toEqual(['whole'])
 })
 
-test('routes that only read ignore what they do not know', async () => {
+test('read-only routes ignore unknown parameters and headers', async () => {
   const headers = { 'if-none-match': '"a"' }
   expect((await send('GET', '/livez?verbose=1', '', headers)).status).toBe(200)
   expect((await send('GET', '/v1/doctor?verbose=1', '', headers)).status).toBe(200)
 })
 
-test('what names no route is told so', async () => {
+test('an unknown path gives 404 and a malformed URL gives 400', async () => {
   for (const path of ['*', 'http://[', '/v1/kv/shop/', '/%', '//'])
     expect([path, (await send('OPTIONS', path)).status]).toEqual([
       path,
@@ -215,7 +214,7 @@ test('what names no route is told so', async () => {
     ])
 })
 
-test('HEAD answers, and reads alone', async () => {
+test('HEAD returns no body and only reads', async () => {
   expect(await send('HEAD', '/livez')).toEqual({ status: 200, text: '' })
   expect((await send('HEAD', '/v1/kv/shop/a')).status).toBe(503)
   expect(done).toEqual(['get'])
@@ -261,13 +260,13 @@ describe('a body with a Content-Encoding', () => {
     ['br', brotliCompressSync(text)],
     ['identity', Buffer.from(text)],
     ['gzip', Buffer.alloc(0)],
-  ])('%s is stored as it was meant', async (coding, body) => {
+  ])('%s is decoded before it is stored', async (coding, body) => {
     const headers = { 'content-encoding': coding }
     expect((await send('PUT', '/v1/kv/shop/a', body, headers)).status).toBe(503)
     expect(values).toEqual([body.length === 0 ? '' : text])
   })
 
-  test.each(TAKING)('is refused by %s %s where it is none of them', async (method, path) => {
+  test.each(TAKING)('%s %s gives 415 for an unsupported encoding', async (method, path) => {
     for (const coding of ['zstd', 'gzip, br', 'constructor']) {
       const said = await send(method, path, 'x', { 'content-encoding': coding })
       expect(said).toMatchObject({
@@ -278,17 +277,20 @@ describe('a body with a Content-Encoding', () => {
     expect(done).toEqual([])
   })
 
-  /** 20 KB that would take 16 MiB. */
+  /** About 20 KB that inflate to 16 MiB. */
   const folded = gzipSync(Buffer.alloc(16 * 1024 * 1024))
-  test.each(TAKING)('does not unfold in %s %s beyond its bound', async (method, path) => {
-    const headers = { 'content-encoding': 'gzip' }
-    expect((await send(method, path, folded, headers)).status).toBe(413)
-    expect((await send(method, path, gzipSync('{}').subarray(0, 9), headers)).status).toBe(400)
-    expect(done).toEqual([])
-  })
+  test.each(TAKING)(
+    '%s %s rejects a body that inflates beyond the limit or is truncated',
+    async (method, path) => {
+      const headers = { 'content-encoding': 'gzip' }
+      expect((await send(method, path, folded, headers)).status).toBe(413)
+      expect((await send(method, path, gzipSync('{}').subarray(0, 9), headers)).status).toBe(400)
+      expect(done).toEqual([])
+    },
+  )
 })
 
-test.each(TAKING)('%s %s refuses what is too long by its Content-Length', async (method, path) => {
+test.each(TAKING)('%s %s gives 413 from Content-Length alone', async (method, path) => {
   const [host, port] = api.address.split(':')
   const headers = { 'content-length': 2 ** 40 }
   const asked = request({ host, port, path, method, headers }).on('error', () => undefined)
@@ -298,7 +300,7 @@ test.each(TAKING)('%s %s refuses what is too long by its Content-Length', async 
   asked.destroy()
 })
 
-test('who waits for a word before a long body is refused without it, others are told to go on', async () => {
+test('Expect: 100-continue gets 413 for an oversized body and 100 otherwise', async () => {
   const [host, port] = api.address.split(':')
   const sent = async (size: number): Promise<unknown[]> => {
     const headers = { expect: '100-continue', 'content-length': size }
@@ -318,7 +320,7 @@ test('who waits for a word before a long body is refused without it, others are 
   expect(await sent(2000)).toEqual([true, 503])
 })
 
-test('a batch that is too large names its limit', async () => {
+test('the error for an oversized batch states the limit', async () => {
   const get = Array.from({ length: 1001 }, () => 'a')
   const many = await send('POST', '/v1/kv/shop', JSON.stringify({ get }))
   expect(many).toMatchObject({ status: 400, text: expect.stringMatching(/\b1001\b.*\b1000\b/) })
@@ -329,7 +331,7 @@ test('a batch that is too large names its limit', async () => {
   })
 })
 
-test('no answer repeats a megabyte that it refuses', async () => {
+test('error responses truncate long input', async () => {
   const long = 'a'.repeat(1_000_000)
   const sent = [
     ['POST', '/v1/join', { seeds: [long] }],
@@ -350,9 +352,9 @@ test('no answer repeats a megabyte that it refuses', async () => {
   expect(error.message).toMatch(/^The name "a+ … a+" is taken\.$/)
 })
 
-describe('a keyspace', () => {
+describe('keyspace validation', () => {
   const routes = ['endpoints?key=a&', 'status?', 'ring?']
-  test.each(routes)('that the record does not hold is refused by /v1/%s', async (route) => {
+  test.each(routes)('/v1/%s rejects a keyspace that is not in the ring record', async (route) => {
     held = withKeyspace(founders('n1', 'n2', 'n3'))
     const said = await send('GET', `/v1/${route}keyspace=shap`)
     expect(said).toMatchObject({ status: 400, text: expect.stringContaining('Did you mean shop?') })
@@ -362,7 +364,7 @@ describe('a keyspace', () => {
     expect((await send('GET', `/v1/${route}keyspace=shap`)).status).toBe(200)
   })
 
-  test.each(['create', 'alter'])('is not to %s with transient copies', async (kind) => {
+  test.each(['create', 'alter'])('%s rejects transient replicas', async (kind) => {
     held = withKeyspace(founders('n1', 'n2', 'n3'))
     for (const replication of [{ dc1: '3/1' }, { replication_factor: '3/1' }]) {
       const change = JSON.stringify({ kind, keyspace: 'shop', replication })
@@ -375,38 +377,38 @@ describe('a keyspace', () => {
   })
 })
 
-describe('a page in a browser', () => {
+describe('Host and Origin checks', () => {
   const open = { boundToLoopback: false, names: ['db1', 'murmur.example'], anyName: true }
   const ask = (host: string, origin?: string, method = 'POST', doors = open): boolean =>
     suspicious({ method, host, origin }, doors) === undefined
 
-  test('cannot act by a name that its site has pointed here', () => {
+  test('reject a page that uses DNS rebinding', () => {
     expect(ask('evil.example:7980', 'http://evil.example:7980')).toBe(false)
     expect(ask('evil.example:7980', 'http://evil.example:7980', 'GET')).toBe(false)
     expect(ask('127.0.0.1.evil.example', 'http://127.0.0.1.evil.example')).toBe(false)
     expect(ask('db1.evil.example', 'http://db1.evil.example')).toBe(false)
   })
 
-  test('acts by an IP address, localhost, a name of the host or one of --api-hosts', () => {
+  test('allow same-origin requests by IP address, localhost, host name or --api-hosts', () => {
     for (const host of ['10.0.0.5:7980', '[fd00::5]:7980', 'localhost', 'db1', 'murmur.example'])
       expect([host, ask(host, `http://${host}`)]).toEqual([host, true])
     expect(ask('10.0.0.5:7980', 'http://evil.example')).toBe(false)
     expect(ask('10.0.0.5:7980', 'null')).toBe(false)
   })
 
-  test('acts by a name that --api-hosts has with a dot at its end', () => {
+  test('allow an --api-hosts name with a trailing dot', () => {
     const doors = { ...open, names: ['murmur.example.'] }
     expect(ask('murmur.example.', 'http://murmur.example.', 'POST', doors)).toBe(true)
   })
 
-  test('cannot read by such a name either, though it says no Origin then', () => {
+  test('reject a read by an unknown host name even without an Origin header', () => {
     const closed = { ...open, anyName: false }
     expect(ask('evil.example:7980', undefined, 'GET', closed)).toBe(false)
     for (const host of ['10.0.0.5:7980', '[fd00::5]', 'localhost', 'db1', 'murmur.example'])
       expect([host, ask(host, undefined, 'GET', closed)]).toEqual([host, true])
   })
 
-  test('programs come by any name to an API that was always open, but to loopback', () => {
+  test('allow any host name without Origin on a legacy open API, unless it is bound to loopback', () => {
     expect(ask('any.example:7980')).toBe(true)
     const doors = { boundToLoopback: true, names: ['murmur.example'], anyName: true }
     expect(ask('any.example:7980', undefined, 'GET', doors)).toBe(false)
@@ -414,14 +416,14 @@ describe('a page in a browser', () => {
     expect(ask('murmur.example', undefined, 'GET', doors)).toBe(true)
   })
 
-  test('is answered so by an agent that listens on all addresses', async () => {
+  test('apply to an agent that listens on all addresses', async () => {
     await api.close()
     const journal = new Journal({ name: 'n1', hostId: 'a' }, () => 0, 4)
     const sources = Promise.resolve({ stop: did, log: LOG, journal } as unknown as ApiSources)
     api = await openApi({ host: '0.0.0.0', port: 0 }, sources, { names: ['ok.example'] })
     const asked = async (host: string): Promise<number> =>
       (await send('POST', '/v1/leave?dry=1', '', { host, origin: `http://${host}` })).status
-    // 400 is said of the parameter: the door was passed.
+    // A 400 for the unknown parameter shows that the request passed the Host check.
     expect(await asked('evil.example')).toBe(403)
     expect([await asked('ok.example'), await asked(hostname())]).toEqual([400, 400])
   })
@@ -431,25 +433,22 @@ test.each([
   ['PUT', '/v1/kv/shop/a'],
   ['POST', '/v1/kv/shop'],
   ['POST', '/v1/changes'],
-])(
-  '%s %s of a client that goes away amid its body is no error of the agent',
-  async (method, path) => {
-    const [host, port] = api.address.split(':')
-    const asked = request({ host, port, path, method, headers: { 'content-length': 100 } })
-    asked.on('error', () => undefined).write('{"kind":')
-    await sleep(100)
-    asked.destroy()
-    await sleep(100)
-    expect(logged).toEqual([])
-    expect(done).toEqual([])
-  },
-)
+])('%s %s logs no error if the client disconnects during the body', async (method, path) => {
+  const [host, port] = api.address.split(':')
+  const asked = request({ host, port, path, method, headers: { 'content-length': 100 } })
+  asked.on('error', () => undefined).write('{"kind":')
+  await sleep(100)
+  asked.destroy()
+  await sleep(100)
+  expect(logged).toEqual([])
+  expect(done).toEqual([])
+})
 
 test.each([
   ['POST', '/v1/kv/shop', '{"put":[["a","caf\xe9"]]}'],
   ['POST', '/v1/changes', '{"kind":"configure","name":"app.place","value":"caf\xe9"}'],
   ['PUT', '/v1/settings/logLevel', 'caf\xe9'],
-])('%s %s takes no text in another encoding than UTF-8', async (method, path, text) => {
+])('%s %s rejects a body that is not UTF-8', async (method, path, text) => {
   held = withKeyspace(founders('n1', 'n2', 'n3'))
   const said = await send(method, path, Buffer.from(text, 'latin1'))
   expect(said).toMatchObject({ status: 400, text: expect.stringContaining('UTF-8') })

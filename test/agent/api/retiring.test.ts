@@ -1,4 +1,7 @@
-/** An API that closes while clients use it: each request is answered, or said not to be begun. */
+/**
+ * Tests API shutdown with active clients: each request is either completed, or rejected before it
+ * has any effect.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -23,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => api.close())
 
-/** A client that has been answered once, and keeps its connection. */
+/** Returns a connection that has completed one request and stays open. */
 async function kept(): Promise<Socket> {
   const socket = connect(splitAddress(api.address) ?? { port: 0 }).setEncoding('utf8')
   socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
@@ -38,10 +41,10 @@ async function restOf(socket: Socket): Promise<string> {
   return (await socket.toArray()).join('')
 }
 
-test('answers what is under way, and has not begun what it refuses', async () => {
+test('shutdown completes requests in flight and rejects later ones without effect', async () => {
   const [early, crossing] = [await kept(), await kept()]
   early.write(put('early'))
-  // Its head is read before the head of this one.
+  // This round trip ensures that the server has read the headers of `early`.
   const idle = await kept()
   const retired = api.retire()
   crossing.write(`${put('crossing')}one`)
@@ -55,7 +58,7 @@ test('answers what is under way, and has not begun what it refuses', async () =>
   expect(commands).toMatchObject([{ kind: 'publish', key: 'early' }])
 })
 
-test('a client that has gone while the agent started gets no lock, and holds up no stop', async () => {
+test('a client that disconnects during startup gets no lock and does not delay shutdown', async () => {
   const begun = deferred<ApiSources>()
   const asked: string[] = []
   const locks = { lock: (name: string) => (asked.push(name), new Promise(() => undefined)) }
@@ -78,7 +81,7 @@ test('a client that has gone while the agent started gets no lock, and holds up 
   expect(performance.now() - from).toBeLessThan(2000)
 })
 
-test('an answer that is sent piece by piece is whole before the agent stops', async () => {
+test('shutdown waits for a chunked response to finish', async () => {
   const moment = { millis: 1, counter: 0 }
   const kv = {
     present: moment,

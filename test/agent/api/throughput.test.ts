@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
 import { Throughput } from '../../../src/agent/api/throughput.js'
 
-test('requests are counted by ten seconds, forgotten after ten minutes, and kept in the totals', () => {
+test('Throughput counts requests in 10 s buckets for 10 minutes, and keeps cumulative totals', () => {
   let now = 1_000_000
   const throughput = new Throughput(() => now)
   for (let i = 0; i < 100; i++) throughput.answered('read', now - (i < 98 ? 2.5 : 700))
@@ -25,7 +25,7 @@ test('requests are counted by ten seconds, forgotten after ten minutes, and kept
   const [read] = throughput.totals()
   expect(read).toMatchObject({ kind: 'read', count: 100 })
   expect(read?.seconds).toBeCloseTo(98 * 0.0025 + 2 * 0.7)
-  // The totals of a histogram only grow from bound to bound.
+  // Histogram buckets are cumulative, so the counts never decrease.
   expect(read?.atMost).toEqual([...(read?.atMost ?? [])].sort((a, b) => a - b))
   expect(read?.atMost.at(-1)).toBe(100)
 })

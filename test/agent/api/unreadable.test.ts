@@ -1,4 +1,4 @@
-/** What the server cannot read as a request is answered with what is wrong with it. */
+/** Tests the responses to requests that the HTTP parser rejects. */
 import { expect, test } from '@jest/globals'
 import { createServer } from 'node:http'
 import { PassThrough } from 'node:stream'
@@ -9,7 +9,7 @@ test.each([
   ['ERR_HTTP_REQUEST_TIMEOUT', true, /^$/],
   ['HPE_HEADER_OVERFLOW', true, /^HTTP\/1.1 400 .*"request\.too-long".* \d+ bytes/s],
   ['HPE_INVALID_METHOD', false, /^HTTP\/1.1 400 .*"request\.unreadable"/s],
-])('%s, terse: %s', async (code, isTerse, answer) => {
+])('the client error %s gets the expected response (terse: %s)', async (code, isTerse, answer) => {
   const server = createServer()
   new Reception(server, () => undefined, { isTerse })
   const socket = new PassThrough({ encoding: 'utf8' })

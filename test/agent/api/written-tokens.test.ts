@@ -1,4 +1,4 @@
-/** A tokens file while somebody writes it: for a moment it is empty, and nobody is turned away for that. */
+/** A tokens file is briefly empty while it is being rewritten. That must not revoke any token. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -22,13 +22,13 @@ afterEach(() => {
   rmSync(base, { recursive: true })
 })
 
-/** Lets time pass, and after it files be read, for which no fake time counts. */
+/** Advances the fake timers, then lets pending file reads finish, which take real time. */
 async function pass(millis: number): Promise<void> {
   jest.advanceTimersByTime(millis)
   for (let reads = 0; reads < 20; reads++) await readFile(join(base, 'tokens'))
 }
 
-test('a token counts until the file has stayed without it', async () => {
+test('a token is revoked only if it stays absent from the file', async () => {
   const file = join(base, 'tokens')
   const { token, line } = newGrant('ann', 'read')
   writeFileSync(file, line)

@@ -1,4 +1,7 @@
-/** The way back of a host that gets a new data directory: all that it has to be told, and nothing else. */
+/**
+ * Tests the advice for rejoining with a new data directory: it lists exactly the flags that are
+ * needed.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs'
@@ -24,13 +27,17 @@ beforeEach(() => {
 afterEach(() => rmSync(base, { recursive: true, force: true }))
 
 test.each([
-  ['by the others, where there is no code', KEYLESS, ['--seeds 10.0.0.1:7946,10.0.0.2:7946']],
-  ['by a code, where the key went with the disk', KEYED, ['--join TOKEN']],
-  ['by a code, and founds no second ring', { ...KEYED, new: true }, ['--join TOKEN', '--new']],
-  ['by the seeds that it has', { ...KEYLESS, seeds: OTHERS }, []],
-  ['by the code that it has', { ...KEYED, seeds: OTHERS, join: 'murmur1-a' }, []],
-  ['by a code, where its seeds want a key', { ...KEYED, seeds: OTHERS }, ['--join TOKEN']],
-])('it comes back %s', (_, given, flags) => {
+  ['--seeds if the cluster is unencrypted', KEYLESS, ['--seeds 10.0.0.1:7946,10.0.0.2:7946']],
+  ['--join if the key was in the data directory', KEYED, ['--join TOKEN']],
+  [
+    '--join and --new if the node had bootstrapped the ring',
+    { ...KEYED, new: true },
+    ['--join TOKEN', '--new'],
+  ],
+  ['only --replace if seeds are set', { ...KEYLESS, seeds: OTHERS }, []],
+  ['only --replace if a join token is set', { ...KEYED, seeds: OTHERS, join: 'murmur1-a' }, []],
+  ['--join if the seeds require a key', { ...KEYED, seeds: OTHERS }, ['--join TOKEN']],
+])('rejoin advice names %s', (_, given, flags) => {
   const step = comeBack(given, { others: OTHERS, as: 'n3' })
   const said = step.do === 'mend' ? step.how : ''
   expect(said.match(/--[a-z]+( [\w.:,]+)?/g)).toEqual(
@@ -38,12 +45,12 @@ test.each([
   )
 })
 
-test('the only host of a ring founds it again', () => {
+test('the only node of a ring needs no extra flags to bootstrap again', () => {
   const step = comeBack({ ...KEYED, new: true }, { others: [], as: 'n1' })
   expect(step).toMatchObject({ how: expect.not.stringContaining('--') })
 })
 
-test('a directory is moved to where none is yet', () => {
+test('the old data directory is moved to an unused path', () => {
   const dataDir = join(base, 'n1')
   mkdirSync(dataDir)
   for (const name of ['n1.away', 'n1.away-2']) {
@@ -54,14 +61,14 @@ test('a directory is moved to where none is yet', () => {
   }
 })
 
-test('one that was removed takes no place: the ring has none for it', () => {
+test('a removed node is not advised to use --replace', () => {
   const given = configurationOf({ dataDir: join(base, 'n1'), seeds: '10.0.0.1:7946' })
   const banned = fatal({ kind: 'self.banned', as: 'removed' }, given, { others: OTHERS, as: 'n1' })
   expect(banned).toMatchObject({ code: 'self.banned', steps: [{ do: 'run' }, { do: 'mend' }] })
   expect(banned.message).not.toContain('--replace')
 })
 
-test('a directory on another disk is emptied, also where it is named by a link', () => {
+test('a data directory on another file system is emptied, also through a symlink', () => {
   const disk = mkdtempSync('/dev/shm/murmur-back-')
   try {
     mkdirSync(join(disk, 'rows'))
@@ -78,7 +85,7 @@ test('a directory on another disk is emptied, also where it is named by a link',
   }
 })
 
-test('an agent that is to replace a node, and was told of no cluster, says so', () => {
+test('--replace without seeds or a join token gives a warning', () => {
   const fresh = { restored: null, restoredRing: { record: null }, isEarlier: false }
   const given = { ...KEYLESS, replace: 'n3' }
   expect(uselessReplace(given, fresh)?.steps).toMatchObject([

@@ -1,4 +1,7 @@
-/** Where settings come from, who wins, and that every mistake is told at once with its place. */
+/**
+ * Tests configuration loading: sources, precedence, and that all errors are reported together with
+ * their origin.
+ */
 import { expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
@@ -31,7 +34,7 @@ async function problems(given: Given): Promise<readonly string[]> {
   return loaded.kind === 'refused' ? loaded.problems : []
 }
 
-test('defaults are enough', async () => {
+test('the defaults form a valid configuration', async () => {
   const loaded = await load({})
   expect(loaded).toMatchObject({
     kind: 'settled',
@@ -49,7 +52,7 @@ test('defaults are enough', async () => {
   })
 })
 
-test('a flag wins over a variable, a variable over the file', async () => {
+test('a flag overrides an environment variable, which overrides the file', async () => {
   const loaded = await load({
     file: 'dc: file\nrack: file\nname: file\nseeds: [a.example:1, "[::1]:7946"]\n',
     env: { MURMUR_DC: 'variable', MURMUR_RACK: 'variable', MURMUR_CONFIG: 'murmur.yaml' },
@@ -65,17 +68,17 @@ test('a flag wins over a variable, a variable over the file', async () => {
   })
 })
 
-test('values cannot be changed afterwards', () => {
+test('the configuration is frozen', () => {
   const configuration = configurationOf({})
   expect(Object.isFrozen(configuration) && Object.isFrozen(configuration.gossip)).toBe(true)
 })
 
-test('a profile sets what nobody gave, and no more', () => {
+test('a profile does not override explicit settings', () => {
   const { gossip } = configurationOf({ profile: 'wan', ackCap: '900' })
   expect(gossip).toMatchObject({ suspicionFactor: 4, ackFloor: 400, ackCap: 900 })
 })
 
-test('every mistake is told at once, each with its place and what is valid', async () => {
+test('all errors are reported together, each with its origin and the valid values', async () => {
   expect(
     await problems({
       file: 'tokns: 3\nprofile: fast\n',
@@ -100,12 +103,12 @@ test('every mistake is told at once, each with its place and what is valid', asy
   ])
 })
 
-test('a variable that released builds left alone is warned of, though it is like a later one', async () => {
+test('a variable that released builds ignored gives only a warning if it resembles a newer setting', async () => {
   expect(await load({ env: { MURMUR_NS: 'prod' } })).toMatchObject({
     kind: 'settled',
     warnings: ['MURMUR_NS: unknown variable, did you mean MURMUR_DNS?'],
   })
-  // Released builds had 93 settings: one that is added may not stop an agent by its likes.
+  // Released builds had 93 settings. A near miss of a newer setting must not prevent startup.
   const likes = Object.entries<Setting>(agentSettings).map(([key, setting]): [string, string] => [
     variableOf(key, setting).replace(/.$/, '9'),
     '1',
@@ -114,13 +117,13 @@ test('a variable that released builds left alone is warned of, though it is like
   expect(found).toHaveLength(93)
 })
 
-test('a flag that does not exist is a problem', async () => {
+test('an unknown flag is rejected with a suggestion', async () => {
   expect(await problems({ flags: { seds: 'a:1' } })).toEqual([
     '--seds: unknown setting, did you mean seeds?',
   ])
 })
 
-test('an empty variable counts as none', async () => {
+test('an empty environment variable counts as unset', async () => {
   expect(await problems({ env: { MURMUR_TOKENS: '', MURMUR_BIND: '' } })).toEqual([])
 })
 
@@ -130,14 +133,14 @@ test.each([
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
   ['conf.yaml', '- a', 'conf.yaml: expected a mapping of setting names to values'],
   ['conf.yaml', 'config: other.yaml', /^conf\.yaml: config \(in a file\): unknown setting/],
-])('a file %s holding %j is refused in one sentence', async (config, file, says) => {
+])('the file %s containing %j is rejected with one error', async (config, file, says) => {
   const told = await problems({ file, flags: { config } })
   expect(told).toHaveLength(1)
   if (typeof says === 'string') expect(told[0]).toBe(says)
   else expect(told[0]).toMatch(says)
 })
 
-test('a file that is not there is said so', async () => {
+test('a missing configuration file is reported', async () => {
   const missing = Object.assign(new Error('ENOENT'), { code: 'ENOENT' })
   const loaded = await loadConfiguration({
     flags: { config: 'gone.json' },
@@ -150,11 +153,14 @@ test('a file that is not there is said so', async () => {
   })
 })
 
-test.each(['', '\n', '# nothing yet\n'])('a file %j sets nothing, and is told of', async (file) => {
-  const loaded = await load({ file, flags: { config: 'murmur.yaml' } })
-  const warnings = [expect.stringMatching(/murmur\.yaml (is empty|contains no settings)/)]
-  expect(loaded).toMatchObject({ kind: 'settled', warnings })
-})
+test.each(['', '\n', '# nothing yet\n'])(
+  'a file containing only %j loads with a warning',
+  async (file) => {
+    const loaded = await load({ file, flags: { config: 'murmur.yaml' } })
+    const warnings = [expect.stringMatching(/murmur\.yaml (is empty|contains no settings)/)]
+    expect(loaded).toMatchObject({ kind: 'settled', warnings })
+  },
+)
 
 test.each([
   ['a.yaml', 'name: 007\nrack: 1.10\ndc: 1e3\ncluster: true\ntokens: 0x10\nseeds: [n1:7]\n'],
@@ -163,7 +169,7 @@ test.each([
     'a.json',
     '{\n\t"name": "007", "rack": 1.10, "dc": 1e3, "cluster": true, "tokens": 16, "seeds": "n1:7" }',
   ],
-])('names in %s stay as they were written', async (config, file) => {
+])('names that look like numbers in %s keep their spelling', async (config, file) => {
   const names = {
     name: '007',
     rack: '1.10',
@@ -176,12 +182,12 @@ test.each([
   expect(loaded).toMatchObject({ configuration: names, misread: { rack: '1.1', dc: '1000' } })
 })
 
-test.each(['a.yaml', 'a.json'])('a key that comes twice in %s is refused', async (config) => {
+test.each(['a.yaml', 'a.json'])('a duplicate key in %s is rejected', async (config) => {
   const file = '{ "rack": "r1", "rack": "r2" }'
   expect(await problems({ file, flags: { config } })).toEqual([expect.stringMatching(/unique/)])
 })
 
-test('an address that stands for every address is nothing to advertise', async () => {
+test('advertising a wildcard address gives a warning', async () => {
   for (const advertise of ['0.0.0.0:7946', '[::]:7946'])
     expect(await load({ flags: { advertise } })).toMatchObject({
       warnings: [expect.stringContaining(`address ${advertise}`)],
@@ -189,24 +195,24 @@ test('an address that stands for every address is nothing to advertise', async (
   expect(await load({ flags: { advertise: '10.0.0.1:7946' } })).toMatchObject({ warnings: [] })
 })
 
-test('a socket for the API is a path', async () => {
+test('a Unix socket for the API must be a path with a slash', async () => {
   const says = /unix:x\.sock" is not valid; expected a path with a slash/
   expect(await problems({ flags: { api: 'unix:x.sock' } })).toEqual([expect.stringMatching(says)])
 })
 
-test('lists have blanks, and variables the quotes that no shell took off', async () => {
+test('spaces in lists and quotes around variable values are stripped', async () => {
   const env = { MURMUR_SEEDS: '"n1:7, n2:7 ,"', MURMUR_RACK: "'r1'", MURMUR_TOKENS: '"8"' }
   const loaded = await load({ env })
   const configuration = { seeds: ['n1:7', 'n2:7'], rack: 'r1', tokens: 8 }
   expect(loaded).toMatchObject({ configuration, misread: { rack: "'r1'" } })
 })
 
-test('~ is the home folder, unless there is a folder that is really called so', async () => {
+test('~ expands to the home directory unless a directory with that literal name exists', async () => {
   const at = async (dataDir: string): Promise<Loaded> => load({ env: { MURMUR_DATA_DIR: dataDir } })
   expect(await at('~/murmur')).toMatchObject({
     configuration: { dataDir: join(homedir(), 'murmur') },
   })
-  // Every setting that names a place: the code of a cluster may be in a file.
+  // This applies to every path setting, including `join`, which may name a token file.
   const places = await load({ flags: { join: '~/code' }, env: { MURMUR_HEALTH_FILE: '~/health' } })
   const [code, healthFile] = [join(homedir(), 'code'), join(homedir(), 'health')]
   expect(places).toMatchObject({ configuration: { join: code, healthFile } })
@@ -223,7 +229,7 @@ test('~ is the home folder, unless there is a folder that is really called so', 
   }
 })
 
-test('a comma parts services only before another one', () => {
+test('a comma separates services only if another service follows', () => {
   const service = 'web:80, db:10.0.0.1:5432 command=check -w 5,4 -c 80:90,95:99,api:81\nlast:1'
   expect(configurationOf({ service }).service).toEqual([
     ...['web:80', 'db:10.0.0.1:5432 command=check -w 5,4 -c 80:90,95:99', 'api:81', 'last:1'],
@@ -234,7 +240,7 @@ test('a comma parts services only before another one', () => {
   ])
 })
 
-test('what an orchestrator sets for a service of any name stops no agent', async () => {
+test('service variables injected by an orchestrator are ignored', async () => {
   const set = (prefix: string): [string, string][] =>
     [
       'SERVICE_HOST',
@@ -256,20 +262,20 @@ test('what an orchestrator sets for a service of any name stops no agent', async
 })
 
 test.each(['srv:_murmur._udp.example.com', 'n1:7946', '[::1]:7946', '10.0.0.1:1'])(
-  'seed %s is taken',
+  'the seed %s is accepted',
   async (seed) => {
     expect(await problems({ flags: { seeds: seed } })).toEqual([])
   },
 )
 
 test.each(['srv:example.com', 'n1', 'n1:0', '::1:7946', 'a b:1x'])(
-  'seed %s is refused',
+  'the seed %s is rejected',
   async (seed) => {
     expect(await problems({ flags: { seeds: seed } })).toHaveLength(1)
   },
 )
 
-test("the protocol's numbers stay out of the help", () => {
+test('protocol tuning settings are hidden from the short help', () => {
   expect(agentSettings.probePeriod).toMatchObject({ rare: true, default: 1000 })
   expect(agentSettings.bind).not.toHaveProperty('rare')
 })

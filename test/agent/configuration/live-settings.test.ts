@@ -1,4 +1,4 @@
-/** Settings of an agent that runs, and what its log says of requests meanwhile. */
+/** Tests changing the settings of a running agent. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -42,7 +42,7 @@ async function murmur(line: string): Promise<string> {
   return world.out.text + world.err.text
 }
 
-test('its log tells requests by their ids from debug on, until it is as it was started', async () => {
+test('logLevel debug logs requests with their IDs until the setting is reset', async () => {
   const ask = (id: string) =>
     fetch(`http://${agent.api}/livez`, { headers: { 'x-request-id': id } })
   await ask('unheard')
@@ -59,7 +59,7 @@ test('its log tells requests by their ids from debug on, until it is as it was s
   expect(logged).not.toContain('unheard')
 })
 
-test('what it does not take is said with what it takes', async () => {
+test('an invalid setting or value is rejected with the valid choices', async () => {
   expect(await murmur('config set logLevel loud --node n1')).toContain('one of error, warn, info')
   expect(await murmur('config set copyRate 5 --node n1')).toContain('only logLevel')
   expect(await murmur('config set copyRate 5')).toContain('--node NODE')

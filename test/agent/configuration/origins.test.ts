@@ -1,4 +1,7 @@
-/** Messages name what their reader can change, and leave commands to be typed. */
+/**
+ * Tests that messages spell a setting as the user supplied it: flag, variable, file key or library
+ * option.
+ */
 import { expect, test } from '@jest/globals'
 import { inWordsOf, type Origins } from '../../../src/agent/configuration/origins.js'
 import { command, msg, setting } from '../../../src/base/message.js'

@@ -1,4 +1,4 @@
-/** A member that is started with another datacenter, rack or number of tokens than it has. */
+/** Tests restarting a ring member with a different datacenter, rack or token count. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -49,14 +49,13 @@ async function findings(): Promise<unknown> {
   return ((await (await fetch(`http://${agent?.api ?? ''}/v1/doctor`)).json()) as Json)['findings']
 }
 
-/** Starts it until it is a member, and stops it. */
 async function found(): Promise<void> {
   const started = await start({ expect: 1 })
   await until(() => statusOf(started).epoch !== null)
   await stop()
 }
 
-/** As a murmur left it that did not remember its settings. */
+/** Makes the node manifest look like that of a version that did not store these settings. */
 async function forget(): Promise<void> {
   const path = join(dataDir, 'witness.json')
   const { place, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Json
@@ -64,7 +63,7 @@ async function forget(): Promise<void> {
   await writeFile(path, JSON.stringify(rest))
 }
 
-test('a member does not start with what was changed, and is told the way out', async () => {
+test('a member with a changed datacenter, rack or token count fails to start, with advice', async () => {
   await found()
   for (const [changed, says] of [
     [{ dc: 'dc2' }, /with `dc: dc1`, .* `dc: dc2`/],
@@ -80,7 +79,7 @@ test('a member does not start with what was changed, and is told the way out', a
   await start({})
 })
 
-test('one that disagreed at its upgrade goes on as the ring has it, and is named', async () => {
+test("a member whose settings already differed at upgrade uses the ring's values and reports settings.differ", async () => {
   await found()
   await forget()
   for (let starts = 0; starts < 2; starts++) {
@@ -98,7 +97,7 @@ test('one that disagreed at its upgrade goes on as the ring has it, and is named
   await start({ dc: 'dc1' })
 })
 
-test('one that has the data directory of another host is told so, and not to take over its place', () => {
+test("an agent with another host's data directory is warned, and not advised to adopt its rack", () => {
   const held = founders('n1', 'n2')
   const members = held.record.members.map((each, i) => ({ ...each, rack: `r${i + 1}` }))
   const [one, two] = [known(members[0], 'n1'), known(members[1], 'n2')]
@@ -120,7 +119,7 @@ test('one that has the data directory of another host is told so, and not to tak
   )
 })
 
-test('LOCAL_QUORUM of a member is that of the datacenter in which the ring has it', () => {
+test("a member's local datacenter comes from the ring, not from its settings", () => {
   const around = { trusted: true, isPresent: () => true, addressOf: () => undefined }
   const sightOf = (records: readonly EncodedRecord[]): NodeSight =>
     new NodeSight({ ...around, records, time: (now) => now }, idOf('n1'), 'dc2')
@@ -128,7 +127,7 @@ test('LOCAL_QUORUM of a member is that of the datacenter in which the ring has i
   expect(sightOf([founders('n2')]).dc).toBe('dc2')
 })
 
-test('who is in no ring may change them', async () => {
+test('a node outside any ring may change its datacenter and token count', async () => {
   await start({})
   await stop()
   expect(statusOf(await start({ dc: 'dc2', tokens: 4 })).nodes).toMatchObject([

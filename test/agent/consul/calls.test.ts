@@ -1,4 +1,4 @@
-/** What Patroni asks, as it asks it, and what Consul would answer. */
+/** Tests the Consul-compatible KV and session API with the requests that Patroni sends. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createFinding } from '../../../src/cluster/reports/finding.js'
 import { once } from 'node:events'
@@ -24,7 +24,7 @@ const BEGIN = {
 const LEADER = 'kv/service/shop/leader'
 
 let store: FakeText
-/** Two agents over one store. */
+/** Two agents that share one store. */
 let doors: ConsulListener[] = []
 
 function open(access?: Access): Promise<ConsulListener> {
@@ -49,14 +49,14 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await Promise.all(doors.map((door) => door.close()))
-  // Agents that follow the text hear that they are closed.
+  // Wakes the agents that watch the store, so that they notice the close.
   store.news()
 })
 
 interface Said {
   readonly status: number
   readonly index: number
-  /** Of JSON its value. */
+  /** Parsed if the response is JSON. */
   readonly body: unknown
 }
 
@@ -74,7 +74,7 @@ async function session(): Promise<string> {
   return (body as { readonly ID: string }).ID
 }
 
-test('the leader of a database is taken by one session, and read with its index', async () => {
+test('only one session acquires the leader key, and reads return the Consul indexes', async () => {
   const [first, second] = [await session(), await session()]
   expect(await ask('PUT', `${LEADER}?acquire=${first}`, 'pg1')).toMatchObject({ body: true })
   expect(await ask('PUT', `${LEADER}?acquire=${second}`, 'pg2', 1)).toMatchObject({ body: false })
@@ -98,7 +98,7 @@ test('the leader of a database is taken by one session, and read with its index'
   })
 })
 
-test('a database that Patroni asks for in vain is named', async () => {
+test('a database whose requests keep failing is reported as unwritable', async () => {
   store.silent = 'majority'
   await ask('GET', 'kv/service/shop/?recurse=1&consistent=1')
   const outage = createFinding('locks.frozen', {
@@ -113,7 +113,7 @@ test('a database that Patroni asks for in vain is named', async () => {
   expect(found).toMatchObject([[{ database: 'shop' }], []])
 })
 
-test('a change by cas is made by whoever read last, a deletion too', async () => {
+test('PUT and DELETE with cas succeed only with the current index', async () => {
   const key = 'kv/service/shop/sync'
   expect((await ask('PUT', `${key}?cas=0`, 'a')).body).toBe(true)
   expect((await ask('PUT', `${key}?cas=0`, 'b', 1)).body).toBe(false)
@@ -122,14 +122,14 @@ test('a change by cas is made by whoever read last, a deletion too', async () =>
   expect((await ask('DELETE', `${key}?cas=${index}`)).body).toBe(false)
   expect((await ask('DELETE', `${key}?cas=${index + 1}`)).body).toBe(true)
   expect(await ask('GET', key)).toMatchObject({ status: 404, body: '' })
-  // As when the answer to the first deletion was lost.
+  // A retry after a lost response also succeeds.
   expect((await ask('DELETE', `${key}?cas=${index + 1}`)).body).toBe(true)
   await ask('PUT', key, 'd')
   expect((await ask('DELETE', 'kv/service/shop/?recurse=1')).body).toBe(true)
   expect(await ask('GET', 'kv/service/shop/?recurse=1')).toMatchObject({ status: 404 })
 })
 
-test('who waits for an index is answered by the change, made by another agent', async () => {
+test('a blocking query returns on a change made through another agent', async () => {
   await ask('PUT', LEADER, 'pg1')
   const waits = ask('GET', `${LEADER}?index=1&wait=40s`, undefined, 1)
   await ask('DELETE', `${LEADER}?cas=1`)
@@ -139,7 +139,7 @@ test('who waits for an index is answered by the change, made by another agent', 
   expect(unchanged).toMatchObject({ status: 200, index: 3 })
 })
 
-test('who waits is answered at once by an agent that stops', async () => {
+test('a blocking query returns at once when the agent stops', async () => {
   await ask('PUT', LEADER, 'pg1')
   const began = performance.now()
   const waits = ask('GET', `${LEADER}?index=1&wait=4s`, undefined, 1)
@@ -149,7 +149,7 @@ test('who waits is answered at once by an agent that stops', async () => {
   expect(performance.now() - began).toBeLessThan(2000)
 })
 
-test('settings that Patroni had for Consul are taken: a datacenter, and checks of the session', async () => {
+test("the dc parameter and session checks from Patroni's Consul settings are accepted", async () => {
   const begin = JSON.stringify({ ...BEGIN, checks: ['serfHealth'] })
   const { body } = await ask('PUT', 'session/create?dc=dc1', begin)
   const { ID } = body as { readonly ID: string }
@@ -159,7 +159,7 @@ test('settings that Patroni had for Consul are taken: a datacenter, and checks o
   expect((await ask('DELETE', `${LEADER}?cas=2&dc=dc1`)).body).toBe(true)
 })
 
-test('a request that comes while the agent stops gets no answer, which could be taken for one', async () => {
+test('a request during shutdown is dropped without a response', async () => {
   const [host = '', port] = (doors[0]?.address ?? '').split(':')
   const socket = connect({ host, port: Number(port) })
   const request = 'PUT /v1/kv/a HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 1\r\n\r\nx'
@@ -178,7 +178,7 @@ test('a request that comes while the agent stops gets no answer, which could be 
   expect(said).toBe('')
 })
 
-test('a request that cannot be taken is refused by a status that every library knows', async () => {
+test('an oversized body or unsupported encoding gives 400, which all Consul clients handle', async () => {
   const url = `http://${doors[0]?.address ?? ''}/v1/kv/a`
   const large = await fetch(url, { method: 'PUT', body: 'x'.repeat(1024 * 1024 + 1) })
   expect([large.status, await large.text()]).toEqual([400, expect.stringMatching(/\d+ bytes/)])
@@ -186,10 +186,10 @@ test('a request that cannot be taken is refused by a status that every library k
   expect((await fetch(url, { method: 'PUT', body: 'x', headers: packed })).status).toBe(400)
 })
 
-test('who has waited in vain is told no older state than there is', async () => {
+test('a blocking query that times out does not return stale state', async () => {
   await ask('PUT', LEADER, 'pg1')
   await ask('GET', LEADER, undefined, 1)
-  // The other agent hears of no change by itself.
+  // The other agent gets no change notifications.
   store.isQuiet = true
   store.news()
   await ask('PUT', LEADER, 'pg2')
@@ -197,7 +197,7 @@ test('who has waited in vain is told no older state than there is', async () => 
   expect(waited).toMatchObject({ status: 200, index: 2 })
 })
 
-test('who need not wait is told no older state than there is, and none by an agent that is cut off', async () => {
+test('a blocking query with an old index returns current state, or 500 without a quorum', async () => {
   await ask('PUT', 'kv/a', 'x')
   await ask('PUT', LEADER, 'pg1')
   await ask('GET', LEADER, undefined, 1)
@@ -210,9 +210,9 @@ test('who need not wait is told no older state than there is, and none by an age
   expect(await ask('GET', asked, undefined, 1)).toMatchObject({ status: 500 })
 })
 
-test('an agent that has read nothing yet does not say that there is nothing', async () => {
+test('an agent that has not read the store yet does not report a key as missing', async () => {
   await ask('PUT', LEADER, 'pg1')
-  // As with Consul, 0 waits for nothing.
+  // As in Consul, index 0 does not block.
   expect(await ask('GET', `${LEADER}?index=0`, undefined, 1)).toMatchObject({ status: 200 })
   doors.push(await open())
   store.silent = 'majority'
@@ -220,7 +220,7 @@ test('an agent that has read nothing yet does not say that there is nothing', as
   expect(waited).toMatchObject({ status: 500 })
 })
 
-test('the same value again is no change, and its flags are 0 unless given', async () => {
+test('writing the same value keeps the index, and flags default to 0', async () => {
   const key = 'kv/service/shop/status'
   await ask('PUT', `${key}?flags=7`, 'a')
   expect((await ask('PUT', `${key}?cas=1&flags=7`, 'a')).body).toBe(true)
@@ -229,7 +229,7 @@ test('the same value again is no change, and its flags are 0 unless given', asyn
   expect(await ask('GET', key)).toMatchObject({ index: 2, body: [{ Flags: 0 }] })
 })
 
-test('changes made side by side through two agents are each made once', async () => {
+test('concurrent cas increments through two agents are each applied once', async () => {
   const count = async (by: number): Promise<void> => {
     for (let made = 0; made < 5;) {
       const { status, index, body } = await ask('GET', 'kv/n', undefined, by)
@@ -244,7 +244,7 @@ test('changes made side by side through two agents are each made once', async ()
   expect(body).toMatchObject([{ Value: Buffer.from('20').toString('base64') }])
 })
 
-test('a session that is over, or never was, is named as Consul does', async () => {
+test('unknown sessions and invalid TTLs give the same errors as Consul', async () => {
   expect(await ask('PUT', 'session/renew/gone')).toMatchObject({ status: 404 })
   const { status, body } = await ask('PUT', `${LEADER}?acquire=gone`, 'pg1')
   expect([status, body]).toEqual([500, 'invalid session "gone"'])
@@ -265,7 +265,7 @@ test.each([
   ['PUT', 'kv/a?release=x'],
   ['GET', 'kv/a?keys'],
   ['DELETE', 'session/create'],
-])('all else is refused by its name, and nothing is done: %s %s', async (method, path) => {
+])('the unsupported %s %s gives 501 and has no effect', async (method, path) => {
   const { status, body } = await ask(method, path, method === 'GET' ? undefined : 'x')
   expect([status, body]).toEqual([501, expect.stringContaining(`/v1/${path.split('?')[0] ?? ''}`)])
   expect(store.text).toBe('')
@@ -275,13 +275,13 @@ test.each([
   ['behavior', 'keep'],
   ['lockdelay', '15s'],
   ['node', 'pg1'],
-])('a session of another kind is refused by what is strange: %s', async (field, value) => {
+])('a session with an unsupported %s gives 501', async (field, value) => {
   const body = JSON.stringify({ ...BEGIN, [field]: value })
   const said = await ask('PUT', 'session/create', body)
   expect(said).toMatchObject({ status: 501, body: expect.stringMatching(new RegExp(field, 'i')) })
 })
 
-test('a store that is full takes renewals and a leader, and says so to whoever wants more', async () => {
+test('a full store rejects new data but accepts renewals and leader acquisition', async () => {
   const id = await session()
   const most = 'x'.repeat((TEXT_BYTES * 3) / 8)
   expect((await ask('PUT', 'kv/service/shop/history', most)).body).toBe(true)
@@ -297,20 +297,20 @@ test('a store that is full takes renewals and a leader, and says so to whoever w
 test.each([
   ['majority', 'murmur doctor'],
   ['ring', 'joins a ring'],
-] as const)('a store without voters says what to do: %s', async (why, next) => {
+] as const)('a store without a %s gives 500 with advice', async (why, next) => {
   store.silent = why
   const said = await ask('PUT', LEADER, 'pg1')
   expect(said).toMatchObject({ status: 500, body: expect.stringContaining(next) })
 })
 
-test('Patroni alone may deregister by GET', async () => {
+test('only Patroni may deregister a service with GET', async () => {
   const url = `http://${doors[0]?.address}/v1/agent/service/deregister/shop/pg1`
   const statusOf = async (agent: string): Promise<number> =>
     (await fetch(url, { headers: { 'user-agent': agent } })).status
   expect([await statusOf('Patroni/3.0.2'), await statusOf('Mozilla/5.0')]).toEqual([200, 501])
 })
 
-test('a token of the tokens file is asked for, with the role rows', async () => {
+test('with a tokens file, each route requires a token with the right role', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'murmur-consul-'))
   const [rows, read] = [newGrant('patroni', 'rows'), newGrant('someone', 'read')]
   const operate = newGrant('web', 'operate')
@@ -325,7 +325,7 @@ test('a token of the tokens file is asked for, with the role rows', async () => 
   expect(await statusWith({})).toBe(403)
   expect(await statusWith({ 'x-consul-token': read.token })).toBe(403)
   expect(await statusWith({ 'x-consul-token': rows.token })).toBe(404)
-  // Whoever reads the catalogue asks first which datacenter it is.
+  // Catalogue clients first request the datacenter here, so the read role is enough.
   expect(await statusWith({}, 'agent/self')).toBe(403)
   expect(await statusWith({ 'x-consul-token': read.token }, 'agent/self')).toBe(200)
   expect(await statusWith({ 'x-consul-token': rows.token }, 'agent/self')).toBe(200)
@@ -336,7 +336,7 @@ test('a token of the tokens file is asked for, with the role rows', async () => 
         return (await fetch(`http://${door.address}/v1/agent/${path}`, asked)).status
       }),
     )
-  // Patroni goes on with its own role alone.
+  // Patroni needs only the rows role to deregister.
   expect(await told('service/deregister/web')).toEqual([403, 200, 200])
   expect(await told('check/pass/service:web')).toEqual([403, 403, 404])
   access.close()

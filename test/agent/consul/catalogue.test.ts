@@ -1,4 +1,4 @@
-/** What readers of Consul's catalogue get, and what services say of themselves there. */
+/** Tests the Consul-compatible catalogue, health and service registration API. */
 import { expect, test } from '@jest/globals'
 import { catalogueAnswer } from '../../../src/agent/consul/catalogue-calls.js'
 import type { ServiceInstance } from '../../../src/cluster/reports/service-facts.js'
@@ -54,7 +54,7 @@ async function ask(method: string, target: string, body: unknown = {}, said: unk
   return typeof text === 'string' && text !== '' ? (JSON.parse(text) as unknown) : answer && text
 }
 
-test('names have their tags, and both lists of instances the same order', async () => {
+test('catalog and health routes list services with their tags, in the same order', async () => {
   expect(await ask('GET', '/v1/catalog/services')).toEqual({ web: ['blue'], db: ['primary'] })
   expect(await ask('GET', '/v1/catalog/service/web')).toMatchObject([
     { Node: 'n1', ServicePort: 80, ServiceMeta: { v: '3' } },
@@ -69,7 +69,7 @@ test('names have their tags, and both lists of instances the same order', async 
   expect(await ask('GET', '/v1/health/state/critical')).toMatchObject([{ Node: 'n1' }])
 })
 
-test('what is not here is refused by name, and other requests are left to others', async () => {
+test('unsupported parameters and routes are rejected, and KV routes are not handled', async () => {
   await expect(ask('GET', '/v1/catalog/service/web?filter=x')).rejects.toThrow('parameter filter')
   await expect(ask('GET', '/v1/health/node/n1')).rejects.toThrow(
     'Not supported: GET /v1/health/node/n1',
@@ -77,14 +77,14 @@ test('what is not here is refused by name, and other requests are left to others
   expect(await ask('GET', '/v1/kv/a')).toBeUndefined()
 })
 
-test('a datacenter that is asked for is the only one, and one that is none is refused', async () => {
+test('the dc parameter filters instances and rejects an unknown datacenter', async () => {
   expect(await ask('GET', '/v1/catalog/datacenters')).toEqual(['dc1', 'dc2'])
   expect(await ask('GET', '/v1/health/service/web?dc=dc1')).toHaveLength(2)
   expect(await ask('GET', '/v1/health/service/web?dc=dc2')).toEqual([])
   await expect(ask('GET', '/v1/health/service/web?dc=dc3')).rejects.toThrow('datacenter dc3')
 })
 
-test('a check is made or refused, and never left out', async () => {
+test('an unsupported health check is rejected, never silently dropped', async () => {
   const said: unknown[] = []
   const register = (Check: object) =>
     ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, Check }, said)
@@ -98,7 +98,7 @@ test('a check is made or refused, and never left out', async () => {
   expect(said).toMatchObject([['web', { https: ':443/primary' }]])
 })
 
-test('a service registers as Patroni does it, and says how it is', async () => {
+test('services can register, update their health, enter maintenance and deregister', async () => {
   const said: unknown[] = []
   const check = {
     HTTP: 'http://10.0.0.5:8008/primary',
@@ -141,7 +141,7 @@ test('a service registers as Patroni does it, and says how it is', async () => {
   await expect(ask('PUT', '/v1/agent/service/register', { Name: 'a b' })).rejects.toThrow('Invalid')
 })
 
-test('yes and no are read as Go reads them', async () => {
+test('boolean parameters are parsed as in Go', async () => {
   const said: unknown[] = []
   const maintain = (query: string) =>
     ask('PUT', `/v1/agent/service/maintenance/web${query}`, {}, said)
@@ -154,14 +154,14 @@ test('yes and no are read as Go reads them', async () => {
 test.each([
   [{ HTTP: 'http://localhost/ready' }, { HTTP: 'https://localhost/alive' }],
   [{ TTL: '10s' }, { TTL: '1h' }],
-])('of two checks of one kind none is left out: %j', async (...Checks) => {
+])('two checks of the same kind are rejected: %j', async (...Checks) => {
   const register = (given: object[]) =>
     ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, Checks: given })
   await expect(register(Checks)).rejects.toThrow('more than one')
   expect(await register([{ HTTP: 'http://localhost/' }, { TTL: '10s' }])).toBe('')
 })
 
-test('null and a time of 0 say that something is not meant', async () => {
+test('null fields and zero durations count as unset', async () => {
   const said: unknown[] = []
   const register = (fields: object) =>
     ask('PUT', '/v1/agent/service/register', { Name: 'web', Port: 80, ...fields }, said)
@@ -175,12 +175,12 @@ test('null and a time of 0 say that something is not meant', async () => {
   ])
 })
 
-test('names and tags are found in any case, as by DNS', async () => {
+test('service names and tags match case-insensitively, as in DNS', async () => {
   for (const route of ['catalog/service', 'health/service', 'health/checks'])
     expect(await ask('GET', `/v1/${route}/WEB?tag=Blue`)).toHaveLength(2)
 })
 
-test('only the id of a check has service: before that of its service', async () => {
+test('the "service:" prefix is stripped from check IDs but not from service IDs', async () => {
   const said: unknown[] = []
   await ask('PUT', '/v1/agent/service/maintenance/service:80?enable=true', {}, said)
   await ask('PUT', '/v1/agent/check/pass/service:service:80', {}, said)

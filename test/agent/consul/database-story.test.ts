@@ -1,4 +1,6 @@
-/** `GET /v1/databases/NAME`, where several databases have one scope in different namespaces of Patroni. */
+/**
+ * Tests how `GET /v1/databases/NAME` resolves a Patroni scope that exists in several namespaces.
+ */
 import { expect, test } from '@jest/globals'
 import { databaseStory } from '../../../src/agent/api/database-story.js'
 import type { PrimaryTerm } from '../../../src/agent/api/sources.js'
@@ -27,18 +29,18 @@ test.each([
   ['shop', 'pg1'],
   ['staging/shop', 'pg7'],
   ['/bare', 'pg3'],
-  // As scripts have asked since before there were namespaces here.
+  // A name without a namespace still resolves, for existing scripts.
   ['bare', 'pg3'],
   ['bank', 'pg4'],
   ['old', 'pg5'],
-])('%s', async (name, primary) => {
+])('the database name %s resolves to the right primary', async (name, primary) => {
   expect(await databaseStory(name, sources)).toMatchObject({
     status: 200,
     body: { terms: [{ primary }] },
   })
 })
 
-test('an unknown name is answered with those that there are', async () => {
+test('an unknown database name gives 404 with the known names', async () => {
   expect(await databaseStory('shops', sources)).toMatchObject({
     status: 404,
     body: {

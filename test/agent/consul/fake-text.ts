@@ -1,13 +1,16 @@
-/** One text as the voters of the locks would keep it, for all agents that are given this. */
+/**
+ * An in-memory compare-and-set register that stands in for the lock voters. Several agents can
+ * share one instance.
+ */
 import { deferred } from '../../../src/agent/system/deferred.js'
 import type { AgentLocks, TextAnswer, Unanswered } from '../../../src/agent/locks/locks.js'
 
 export class FakeText implements Pick<AgentLocks, 'read' | 'write'> {
   token = 0
   text = ''
-  /** Why nobody answers, where that is so. */
+  /** If set, every request fails for this reason. */
   silent: Unanswered['why'] | undefined
-  /** Whoever waits for news hears none. */
+  /** If true, blocking reads never return. */
   isQuiet = false
   private change = deferred<undefined>()
 
@@ -28,7 +31,7 @@ export class FakeText implements Pick<AgentLocks, 'read' | 'write'> {
     return Promise.resolve(this.said(name, made, this.text))
   }
 
-  /** Whoever waits is answered. */
+  /** Resolves all blocking reads. */
   news(): void {
     const { change } = this
     this.change = deferred()

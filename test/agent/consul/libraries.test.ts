@@ -1,6 +1,7 @@
 /**
- * What Patroni makes of each answer that it may get in place of the one that it asked for. `PYTHONPATH=FOLDER` after
- * `pip install --target FOLDER py-consul` tries that library in place of Debian's python3-consul.
+ * Tests how Patroni's Consul client interprets each error response. Uses Debian's python3-consul.
+ * To test py-consul instead, run `pip install --target FOLDER py-consul` and set
+ * `PYTHONPATH=FOLDER`.
  */
 import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
@@ -10,14 +11,17 @@ import { promisify } from 'node:util'
 import { missing } from '../../../examples/postgresql/hosts.js'
 import { errorBody } from '../../../src/agent/api/refusal.js'
 
-/** As Patroni is started on Debian, whatever other Python there is. */
+/** The interpreter that Debian's Patroni uses, regardless of PATH. */
 const PYTHON = '/usr/bin/python3'
 const SCRIPT = 'test/agent/consul/library.py'
 
 const REFUSAL = JSON.stringify(errorBody('api.closed', 'This agent stops.', 'Ask another.'))
 const STATUSES = [400, 401, 403, 404, 408, 413, 415, 500, 501, 503]
 
-/** The port for Patroni gives these, 404 only for a key or session that is not there, and ends connections. */
+/**
+ * The failures that the Consul listener can produce: these statuses, no response and a truncated
+ * response. It uses 404 only for a missing key or session.
+ */
 const GIVEN = ['400', '401', '403', '500', '501', 'nothing', 'half']
 
 const answers = new Map([
@@ -30,7 +34,7 @@ function answer(status: number, body: string): string {
   return `HTTP/1.1 ${status} Said\r\ncontent-length: ${body.length}\r\n\r\n${body}`
 }
 
-/** What Patroni makes of each answer, by the kind of request. */
+/** Returns Patroni's outcome for each kind of request and each canned response. */
 async function taken(): Promise<Readonly<Record<string, Readonly<Record<string, string>>>>> {
   const ports: string[] = []
   const servers = [...answers.values()].map((said) =>
@@ -56,7 +60,7 @@ async function taken(): Promise<Readonly<Record<string, Readonly<Record<string, 
 
 const here = missing() === '' ? test : test.skip
 
-here('no refusal of the port for Patroni is taken for a decision', async () => {
+here('Patroni never mistakes an error from the Consul listener for a result', async () => {
   const table = await taken()
   expect(Object.keys(table)).toHaveLength(9)
   for (const [request, outcomes] of Object.entries(table)) {
@@ -68,9 +72,10 @@ here('no refusal of the port for Patroni is taken for a decision', async () => {
       }),
     )
   }
-  // A session that is over is the only thing that 404 may say of a change.
+  // For a write, 404 must only ever mean that the session has expired.
   expect(table['renew']?.['404']).toBe('NotFound')
-  // Why 408, 413 and 415 are never given: python3-consul returns the text of the refusal, and that is "yes".
+  // The listener never sends 408, 413 or 415, because python3-consul returns their body, which
+  // Patroni treats as success.
   const acquired = ['408', '413', '415'].map((name) => table['acquire']?.[name])
   if (process.env['PYTHONPATH'] === undefined) expect(acquired).toEqual(acquired.map(() => REFUSAL))
 })

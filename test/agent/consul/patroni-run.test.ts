@@ -1,4 +1,4 @@
-/** Patroni's store in virtual time, with hosts that restart, stand still and are cut off. */
+/** Simulates Patroni's store under restarts, process pauses and partitions. */
 import { expect, test } from '@jest/globals'
 import { runPatroni } from './patroni-run.js'
 import { sample } from '../../soak.js'
@@ -6,7 +6,7 @@ import { sample } from '../../soak.js'
 const SEEDS = sample(300, 1)
 const SPAN = 300_000
 
-test('a leader keeps its place while its session lasts, and no read is older than another', async () => {
+test('a leader keeps the leader key while its session lasts, and reads never go back in time', async () => {
   let [leaders, reads] = [0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {
     const outcome = await runPatroni(seed, SPAN)
@@ -14,7 +14,7 @@ test('a leader keeps its place while its session lasts, and no read is older tha
     leaders += outcome.leaders
     reads += outcome.reads
   }
-  // The runs have had something to judge.
+  // Guards against runs in which too little happened to check anything.
   expect(leaders).toBeGreaterThan(SEEDS)
   expect(reads).toBeGreaterThan(SEEDS * 100)
 })

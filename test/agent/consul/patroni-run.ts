@@ -1,7 +1,8 @@
 /**
- * Patroni on a few simulated hosts, each with the real store of `src/agent/consul` over simulated voters. Hosts restart,
- * stand still and are cut off. A leader must keep its place for as long as its session lasts, and nobody may read an older
- * state than somebody has read before.
+ * Simulates Patroni on a few hosts, each running the real store of `src/agent/consul` over
+ * simulated lock voters, under restarts, pauses and partitions. Checks two invariants: no second
+ * leader is elected while the first one's session lasts, and no read returns a lower index than an
+ * earlier read.
  */
 import { answerTo } from '../../../src/agent/consul/calls.js'
 import { Registry } from '../../../src/agent/consul/registry.js'
@@ -15,25 +16,24 @@ import { VirtualPromises } from '../../../simulations/data/virtual-promises.js'
 import { disturb, type Disturbance } from '../../../simulations/disturbance.js'
 import { LockWorld, type VirtualLockHost } from '../../../simulations/locks/lock-world.js'
 
-/** What a session has in Patroni's request, and how long it lasts after a renewal: twice as long, as in Consul. */
+/** The TTL that Patroni requests. As in Consul, a session lasts twice as long after a renewal. */
 const TTL = '10s'
 const LIFE: Millis = 20_000
 const LOOP: Millis = 2000
 const LEADER = '/v1/kv/service/shop/leader'
-/** The shortest timer, as in Node. */
+/** The minimum timer delay, as in Node.js. */
 const LEAST: Millis = 1
-/** The longest fault: some sessions end. */
+/** Longer than a session's lifetime, so that some sessions expire. */
 const LONGEST: Millis = 40_000
 
-/** What happened in a run. */
 export interface PatroniOutcome {
   readonly violations: readonly string[]
-  /** How often another host became the leader. */
+  /** The number of leader changes. */
   readonly leaders: number
   readonly reads: number
 }
 
-/** @param span virtual time with faults */
+/** @param span the virtual time for which faults are injected */
 export async function runPatroni(seed: number, span: Millis): Promise<PatroniOutcome> {
   const run = new PatroniRun(seed)
   await run.pass(span)
@@ -47,12 +47,12 @@ class PatroniRun implements PatroniOutcome {
   private readonly random: Random
   private readonly world: LockWorld
   private readonly promises = new VirtualPromises()
-  /** By query; bounded by the requests of the hosts. */
+  /** Response callbacks by query ID; bounded by the requests in flight. */
   private readonly asked = new Map<number, (answer: TextAnswer | Unanswered) => void>()
   private queries = 0
-  /** Who was the leader last, and until when its session lasts at least. */
+  /** The session of the latest leader, and the earliest time at which it may expire. */
   private leader = { name: '', until: 0 }
-  /** The highest index with which the leader's key was read. */
+  /** The highest index returned by any read of the leader key. */
   private newest = 0
 
   constructor(seed: number) {
@@ -124,7 +124,7 @@ class PatroniRun implements PatroniOutcome {
         act()
         this.stir(host.name)
       }
-      // Most timers are taken back, and need not be looked at while their host stands still.
+      // Most timers are cancelled. Checking that first avoids queueing them for a paused host.
       this.world.after(
         Math.max(LEAST, span),
         () => isOff || this.world.whenAwake(host, life, 0, ring),
@@ -159,7 +159,7 @@ class PatroniRun implements PatroniOutcome {
     this.promises.stir(name, () => undefined)
   }
 
-  /** Keeps a session, and with it the place of the leader where that is free. */
+  /** Keeps a session alive and tries to acquire the leader key with it. */
   private async patroni(
     { name }: VirtualLockHost,
     registry: Registry,
@@ -176,7 +176,7 @@ class PatroniRun implements PatroniOutcome {
       if (kept.status === 404) session = ''
       if (kept.status === 200 && typeof kept.body === 'string') {
         session ||= /"ID":"([^"]+)"/.exec(kept.body)?.[1] ?? ''
-        // Only what the session of a leader is known to last is promised to it.
+        // The lease is counted from the start of the request, which is a safe lower bound.
         const until = began + LIFE
         if (this.leader.name === session) this.leader = { name: session, until }
         const taken = await this.request(registry, 'PUT', `${LEADER}?acquire=${session}`, name)
@@ -196,7 +196,9 @@ class PatroniRun implements PatroniOutcome {
     this.leader = { name: session, until }
   }
 
-  /** Reads the leader's key, also by blocking queries. */
+  /**
+   * Reads the leader key, also with blocking queries, and checks that the index never decreases.
+   */
   private async reader(registry: Registry, random: Random, clock: ServiceClock): Promise<void> {
     for (;;) {
       const { newest } = this

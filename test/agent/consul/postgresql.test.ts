@@ -1,6 +1,6 @@
 /**
- * PostgreSQL and Patroni as Debian ships them, over three agents: the example that users start. Whatever
- * befalls the hosts, one database takes writes at a time, and no row that was acknowledged is lost.
+ * Runs the PostgreSQL example (Debian's PostgreSQL and Patroni over three agents) under host
+ * failures. Only one server may accept writes at a time, and no acknowledged row may be lost.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -16,13 +16,13 @@ import { until } from '../../until.js'
 import { nth } from '../../world/story.js'
 import { Writers } from './writers.js'
 
-/** Deaths and pauses of ten seconds, in turn. */
+/** The number of faults in the soak test: a mix of crashes and 10 s pauses. */
 const TROUBLES = 50
 
 const lacks = missing()
 const here = lacks === '' ? describe : describe.skip
 
-here(`three databases${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
+here(`three PostgreSQL servers with Patroni${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
   let folder = ''
   let hosts: readonly Host[] = []
   let writers: Writers
@@ -43,7 +43,7 @@ here(`three databases${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
     rmSync(folder, { recursive: true, force: true })
   })
 
-  /** Of databases that run. */
+  /** Returns the sorted roles of the running servers. */
   async function roles(): Promise<readonly string[]> {
     const running = (await membersOf(hosts)).filter(({ state }) => /running|streaming/.test(state))
     return running.map(({ role }) => role).sort()
@@ -58,16 +58,19 @@ here(`three databases${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
     )
   }
 
-  /** Its agent, Patroni and database work again; the others know of it only later. */
+  /**
+   * Waits until the host's agent, Patroni and database are healthy again. Other hosts may notice
+   * later.
+   */
   async function back({ api, rest }: Host): Promise<void> {
     const urls = [`http://${api}/readyz`, `http://127.0.0.1:${rest}/health`]
     for (const url of urls)
       await until(async () => (await fetch(url).catch(() => undefined))?.ok === true, url)
-    // A voter that begins again listens before it answers.
+    // A restarted lock voter has a grace period before it votes.
     await sleep(5000)
   }
 
-  /** The databases that took writes, one after the other. */
+  /** Returns the servers that accepted writes, in order, with consecutive repeats removed. */
   function turns(): readonly string[] {
     const names = writers.written.map(({ by }) => by)
     return names.filter((name, at) => name !== names[at - 1])
@@ -76,7 +79,7 @@ here(`three databases${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
   const whole = soaking ? [`agents restart, and other hosts have ${TROUBLES} troubles`] : []
   for (const name of whole)
     test(
-      `${name}: the primary stays`,
+      `the primary does not change when ${name}`,
       async () => {
         const first = await primary()
         for (const host of hosts) {
@@ -103,7 +106,7 @@ here(`three databases${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
       TROUBLES * 60_000,
     )
 
-  test('the host of the primary dies: another takes over, with every row', async () => {
+  test("a standby takes over with all acknowledged rows when the primary's host dies", async () => {
     const first = await primary()
     await until(() => writers.written.length > 20)
     first.kill()

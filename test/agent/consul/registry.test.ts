@@ -1,4 +1,7 @@
-/** When sessions end: by the silence that one agent has itself seen, and never after a renewal. */
+/**
+ * Tests the Consul store: session expiry, the history of primaries, and behaviour when the store is
+ * full.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import {
   createSession,
@@ -53,7 +56,7 @@ afterEach(() => {
   store.news()
 })
 
-test('a session that nobody renews ends once, with the keys that it has', async () => {
+test('a session that is not renewed expires once, and its keys are deleted', async () => {
   const [one, other] = [registry(), registry()]
   const began = performance.now()
   await one.make((document) => createSession(document, 'a', BEGUN))
@@ -66,25 +69,25 @@ test('a session that nobody renews ends once, with the keys that it has', async 
   expect(ended).toEqual(['shop-pg1'])
 })
 
-test('an agent that missed a renewal does not end the session by what it knows', async () => {
+test('an agent that missed a renewal does not expire the session', async () => {
   const one = registry()
   await one.make((document) => createSession(document, 'a', { ...BEGUN, behavior: 'release' }))
-  // Somebody renews it at once, before the session is due, and this agent hears of that by no news.
+  // Another agent renews the session in time, and this agent gets no notification.
   store.isQuiet = true
   store.text = textOf(renewSession(one.latest, 'a')[0])
   store.token++
-  // It tries, and learns of the renewal by that.
+  // The agent tries to expire the session. Its compare-and-set fails and reveals the renewal.
   await until(() => one.latest.sessions.get('a')?.renewals === 1)
   expect(documentIn(store.text)?.sessions.has('a')).toBe(true)
   expect(ended).toEqual([])
 })
 
-test('a change that a full store refuses does not refuse those that came with it', async () => {
+test('a change rejected by a full store does not fail the rest of its batch', async () => {
   const one = registry()
   await one.make((document) => createSession(document, 'a', { ...BEGUN, ttl: 60_000 }))
   const put = (key: string, bytes: number): Promise<boolean | undefined> =>
     one.make((document) => putKey(document, key, { value: 'x'.repeat(bytes) }))
-  // While the first is made, the others wait, and are then made together.
+  // The other changes queue up during the first write and are then batched.
   const first = put('config', 10)
   const large = put('history', TEXT_BYTES)
   const renewed = one.make((document) => renewSession(document, 'a'))
@@ -94,7 +97,7 @@ test('a change that a full store refuses does not refuse those that came with it
   expect([...one.latest.keys.keys()]).toEqual(['config'])
 })
 
-test('the store knows who was primary when, and that the one before fell silent', async () => {
+test("the store records each primary's term and the last renewal of an expired primary", async () => {
   const [one, other] = [registry(), registry()]
   const leader = 'service/shop/leader'
   const take = async (by: Registry, id: string, name: string): Promise<boolean | undefined> => {
@@ -118,7 +121,7 @@ test('the store knows who was primary when, and that the one before fell silent'
 test.each<[string, string, number]>([
   ['a line of a history', 'service/old/history', ROOM - 1000 + 120],
   ['a new database', 'service/stock/initialize', 28],
-])('%s is taken from the reserve, as in earlier releases', async (_, key, bytes) => {
+])('%s may use the reserved space, as in earlier releases', async (_, key, bytes) => {
   const one = registry()
   await put(one, 'service/old/history', ROOM - 1000)
   await put(one, 'service/old/config', 850)
@@ -126,7 +129,7 @@ test.each<[string, string, number]>([
   expect(await put(one, key, bytes)).toBe(true)
 })
 
-test('a store without a byte to spare forgets earlier primaries for a new leader and a renewal', async () => {
+test('a completely full store evicts old terms to fit a new leader or a renewal', async () => {
   const one = registry()
   const [history, leader] = ['service/shop/history', 'service/shop/leader']
   const lead = (acquire: string): Promise<boolean | undefined> =>
@@ -158,7 +161,7 @@ test('a store without a byte to spare forgets earlier primaries for a new leader
   expect(one.latest.terms).toMatchObject([{ primary: 'pg1', until: null }, { primary: 'pg2' }])
 })
 
-test('no earlier primary is forgotten for a large change that comes with a renewal', async () => {
+test('no term is evicted for a large change that is batched with a renewal', async () => {
   const one = registry()
   const renew = (): Promise<unknown> => one.make((document) => renewSession(document, 'a'))
   await one.make((document) => createSession(document, 'a', { ...BEGUN, ttl: 60_000 }))
@@ -168,7 +171,7 @@ test('no earlier primary is forgotten for a large change that comes with a renew
     )
   await put(one, 'history', ROOM - 10_000)
   for (let i = 0; TEXT_BYTES - textOf(one.latest).length > 700; i++) await put(one, `k${i}`, 600)
-  // The first one is made alone, and the others together.
+  // The first change is written alone, and the other two as one batch.
   const outcomes = await Promise.allSettled([renew(), renew(), put(one, 'config', 2000)])
   expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected'])
   expect(one.latest.terms).toHaveLength(20)

@@ -1,4 +1,4 @@
-/** What the doctor says of a store that is nearly full. */
+/** Tests the databases.full finding and the size limit of the Consul store. */
 import { expect, test } from '@jest/globals'
 import { EMPTY, putKey, textOf, type Document } from '../../../src/agent/consul/document.js'
 import { fullFinding, hasRoom, ROOM } from '../../../src/agent/consul/room.js'
@@ -9,7 +9,7 @@ function filled(key: string, bytes: number): Document {
   return putKey(EMPTY, key, { value: 'x'.repeat(bytes) })[0]
 }
 
-test('it names the largest key, and how Patroni makes it shorter', () => {
+test('databases.full names the largest key and how to shrink it', () => {
   const document = filled('service/shop/history', ROOM * 0.85)
   const finding = fullFinding(document, textOf(document).length, PLACE, false)
   expect(finding).toMatchObject({ code: 'databases.full', grave: false })
@@ -28,13 +28,13 @@ test('it names the largest key, and how Patroni makes it shorter', () => {
   expect(fullFinding(document, ROOM / 2, PLACE, false)).toBeUndefined()
 })
 
-test('a member that is called history has no history to make shorter', () => {
+test('a member named "history" is not mistaken for the timeline history', () => {
   const document = filled('service/shop/members/history', ROOM)
   const finding = fullFinding(document, textOf(document).length, PLACE, false)
   expect(finding?.next).toContain('remove DATABASE`')
 })
 
-test('a store that is full takes what is small, and what makes it shorter', () => {
+test('a full store accepts small changes and changes that shrink it', () => {
   expect([hasRoom(ROOM + 1, 2000), hasRoom(ROOM + 1, 100), hasRoom(ROOM * 2, -1)]).toEqual([
     false,
     true,

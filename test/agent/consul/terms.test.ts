@@ -1,4 +1,4 @@
-/** Who was the primary when, also where the clocks of the hosts differ. */
+/** Tests the history of primary terms, including hosts with skewed clocks. */
 import { expect, test } from '@jest/globals'
 import { EMPTY, textOf } from '../../../src/agent/consul/document.js'
 import type { Document, ConsulEntry } from '../../../src/agent/consul/document.js'
@@ -7,7 +7,9 @@ import { withTerms } from '../../../src/agent/consul/terms.js'
 
 const MINUTE = 60_000
 
-/** The document after a host, by its own clock, has seen another primary, or none. */
+/**
+ * Returns the document after a host has recorded a new primary, or none, at its local time `now`.
+ */
 function led(before: Document, primary: string | undefined, now: number, heard?: number): Document {
   const value = Buffer.from(primary ?? '').toString('base64')
   const entry = { value, session: 's', flags: 0, created: 1, modified: 1, locks: 1 }
@@ -15,14 +17,14 @@ function led(before: Document, primary: string | undefined, now: number, heard?:
   return withTerms(before, { ...before, keys }, { host: 'h', now, heard: heard ?? null })
 }
 
-test('a term that a slower clock ends does not end before it began', () => {
+test('a term ended by a host with a slow clock does not end before it began', () => {
   const begun = led(EMPTY, 'pg1', 10 * MINUTE)
   const { terms } = led(begun, undefined, 8 * MINUTE, 7 * MINUTE)
-  // The silence before the end is told by one clock, and stays as long as it was.
+  // The gap between last renewal and end was measured on one clock, so its length is preserved.
   expect(terms).toMatchObject([{ since: 10 * MINUTE, until: 10 * MINUTE, heard: 9 * MINUTE }])
 })
 
-test('a term that a slower clock begins does not begin before the last one ended', () => {
+test('a term begun by a host with a slow clock does not overlap the previous term', () => {
   const ended = led(led(EMPTY, 'pg1', MINUTE), undefined, 10 * MINUTE)
   const { terms } = led(ended, 'pg2', 8 * MINUTE)
   expect(terms).toMatchObject([
@@ -31,7 +33,7 @@ test('a term that a slower clock begins does not begin before the last one ended
   ])
 })
 
-test('databases of one scope in several namespaces are several', () => {
+test('the same scope in different namespaces counts as different databases', () => {
   const leader = (name: string): ConsulEntry => ({
     ...{ value: Buffer.from(name).toString('base64'), session: 's', flags: 0 },
     ...{ created: 1, modified: 1, locks: 1 },
@@ -50,7 +52,7 @@ test('databases of one scope in several namespaces are several', () => {
   ])
 })
 
-test('a term that an earlier release has stored, without a namespace, ends with the next', () => {
+test('a term stored without a namespace by an earlier release is ended by the next term', () => {
   const begun = led(EMPTY, 'pg1', MINUTE)
   const stored = begun.terms.map(({ namespace: _, ...term }) => term)
   const { terms } = led({ ...begun, terms: stored }, 'pg2', 2 * MINUTE)
@@ -60,7 +62,10 @@ test('a term that an earlier release has stored, without a namespace, ends with 
   ])
 })
 
-/** The document after Patroni has put a key with its session, or deleted it. */
+/**
+ * Returns the document after Patroni has written a key with its session, or deleted it if `text` is
+ * omitted.
+ */
 function held(before: Document, key: string, text?: string): Document {
   const keys = new Map(before.keys)
   const entry = { session: 's', flags: 0, created: 1, modified: 1, locks: 1 }
@@ -69,7 +74,7 @@ function held(before: Document, key: string, text?: string): Document {
   return withTerms(before, { ...before, keys }, { host: 'h'.repeat(36), now: MINUTE, heard: null })
 }
 
-test('databases that were removed do not fill the store', () => {
+test('the terms of removed databases do not fill the store', () => {
   let document = led(led(EMPTY, 'pg1', 1), 'pg2', 2)
   for (let run = 0; run < 1500; run++) {
     const key = `service/trial-${run}/leader`
@@ -80,7 +85,7 @@ test('databases that were removed do not fill the store', () => {
   expect(document.terms.filter(({ database }) => database === 'shop')).toHaveLength(2)
 })
 
-test('a member may be called leader, and a database members', () => {
+test('a member named "leader" and a database named "members" are parsed correctly', () => {
   const member = held(EMPTY, 'service/shop/members/leader', '{"role":"replica"}')
   const { terms } = held(member, 'service/members/leader', 'pg1')
   expect(terms).toMatchObject([{ database: 'members', primary: 'pg1' }])

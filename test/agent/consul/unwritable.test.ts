@@ -1,4 +1,7 @@
-/** When the doctor says that a database takes no writes. test/deploy/postgresql.sh holds that against real servers. */
+/**
+ * Tests the database.unwritable finding. test/deploy/postgresql.sh checks the same against real
+ * servers.
+ */
 import { expect, test } from '@jest/globals'
 import { EMPTY, putKey, type Document } from '../../../src/agent/consul/document.js'
 import { unwritable } from '../../../src/agent/consul/unwritable.js'
@@ -22,7 +25,7 @@ const led = (config: object): Document =>
 const found = (document: Document, seconds = 0, outage?: typeof FROZEN) =>
   unwritable({ document, silence: seconds * 1000, asked: ['service/asked/'] }, outage)
 
-test('without a store it is so once Patroni has given up, and the voters are what helps', () => {
+test("without a lock quorum, a database is unwritable after Patroni's timeout, with the quorum advice", () => {
   expect(found(led({}), 60)).toEqual([])
   expect(found(led({}), 19, FROZEN)).toEqual([])
   expect(found(led({ loop_wait: 2, retry_timeout: 5 }), 7, FROZEN)).toHaveLength(1)
@@ -34,16 +37,19 @@ test('without a store it is so once Patroni has given up, and the voters are wha
   ])
 })
 
-test.each([{ pause: true }, { failsafe_mode: true }])('with %j a primary stays', (config) => {
-  expect(found(led(config), 60, FROZEN)).toEqual([])
-})
+test.each([{ pause: true }, { failsafe_mode: true }])(
+  'a database with %j stays writable without a lock quorum',
+  (config) => {
+    expect(found(led(config), 60, FROZEN)).toEqual([])
+  },
+)
 
-test('an agent that has never read the store knows the databases that it is asked for', () => {
+test('an agent that never read the store reports the databases that Patroni requested', () => {
   expect(found(EMPTY, 20, FROZEN)).toMatchObject([{ database: 'asked' }])
   expect(found(EMPTY, 20)).toEqual([])
 })
 
-test('a database without a primary is grave, unless all of it was shut down', () => {
+test('a database without a primary is critical unless all its members are shut down', () => {
   expect(found(store({ 'members/pg2': '{}', config: 'junk' }, 'staging/shop/'))).toMatchObject([
     { database: 'staging/shop', grave: true, next: expect.stringContaining('failover shop`') },
   ])
@@ -52,7 +58,7 @@ test('a database without a primary is grave, unless all of it was shut down', ()
   ])
 })
 
-test('the advice for another namespace does not reach the database of the same name in the usual one', () => {
+test('advice for a custom namespace does not use the default Patroni configuration file', () => {
   const advice = (folder: string, keys = {}) => found(store(keys, folder))[0]?.next
   expect(advice('service/shop/')).toContain('-c /etc/patroni/config.yml remove shop`')
   expect(advice('staging/shop/')).toContain('-c FILE remove shop` (FILE has the settings')
@@ -65,6 +71,6 @@ test.each([
   ['service/eu/shop/', '-c FILE remove shop`'],
   ['service/17/', '-c /etc/patroni/config.yml remove 17`'],
   ['shop/', '-c FILE remove shop`'],
-])('the advice for %s names the scope as patronictl takes it', (folder, advice) => {
+])('advice for %s names the scope in patronictl syntax', (folder, advice) => {
   expect(found(store({}, folder))[0]?.next).toContain(advice)
 })

@@ -1,23 +1,25 @@
-/** Programs that write into databases: one at each port, whoever may be the primary there. */
+/**
+ * A write load for the PostgreSQL tests: one psql client per server, whether or not that server is
+ * the primary.
+ */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Host } from '../../../examples/postgresql/hosts.js'
 
-/** A row that a database has acknowledged. */
 export interface Written {
   readonly by: string
   readonly row: number
   readonly at: number
 }
 
-/** Between two rows of one writer, and after an answer that never came. */
+/** The delay between two inserts of one client. */
 const PAUSE = 30
 const PATIENCE = 2000
-/** After a refusal: at two of three databases every writer is refused all the time, and each try is a process. */
+/** Long, because the two standbys reject every write and each attempt spawns a process. */
 const RETRY = 1000
 
 export class Writers {
-  /** In order of time. */
+  /** The acknowledged writes, oldest first. */
   readonly written: Written[] = []
   private readonly hosts: readonly Host[]
   private readonly clients = new Set<ChildProcess>()
@@ -32,7 +34,7 @@ export class Writers {
     for (const host of this.hosts) this.connect(host)
   }
 
-  /** The rows that a database has, as it says itself. */
+  /** Returns the rows that are stored on the host's server. */
   async rowsAt(host: Host): Promise<readonly number[]> {
     const client = clientOf(host)
     const rows: number[] = []
@@ -73,7 +75,7 @@ export class Writers {
   }
 }
 
-/** It ends at the first thing that a database refuses. */
+/** Starts a psql process that exits at the first error. */
 function clientOf({ port }: Host): ChildProcess {
   const own = ['-h', '127.0.0.1', '-p', String(port), '-U', 'postgres', '-d', 'postgres']
   const env = { ...process.env, PGPASSWORD: 'super', PGCONNECT_TIMEOUT: '2' }

@@ -1,6 +1,6 @@
 /**
- * Real agents with real rows: whoever joins gets exactly its ranges, and what it took over is gone
- * elsewhere; all on the port that gossip uses.
+ * End-to-end tests of agents that store rows: streaming to a joining node, cleanup afterwards, and
+ * storage checks at startup.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
@@ -21,9 +21,9 @@ import { until } from '../../until.js'
 import { hex, rows, the } from './rig.js'
 
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 const agents: Agent[] = []
-/** Of all logs. */
+/** The log output of all agents. */
 let words: string[] = []
 
 beforeEach(async () => {
@@ -83,7 +83,7 @@ function isRing(answer: unknown): answer is RingAnswer {
   return typeof answer === 'object' && answer !== null && 'nodes' in answer
 }
 
-/** The names of the replicas of each key, by an own reading of the ring. */
+/** Returns a function from key to replica names, computed independently from /v1/ring. */
 async function placementBy(agent: Agent) {
   const answer = await ask(agent, '/v1/ring')
   if (!isRing(answer)) throw new Error('no ring')
@@ -96,7 +96,7 @@ async function placementBy(agent: Agent) {
     placement.replicasOf(the(tokenIn(key))).map(({ id }) => the(names.get(id)))
 }
 
-/** Rows that the agents say they have deleted. */
+/** Sums the dropped-rows metric of all agents. */
 async function dropped(): Promise<number> {
   const texts = await Promise.all(
     agents.map(async ({ api }) => (await fetch(`http://${api}/metrics`)).text()),
@@ -108,14 +108,14 @@ async function dropped(): Promise<number> {
 async function keysOf(name: string): Promise<string[]> {
   const storage = await LevelStorage.open(join(base, name, 'rows'))
   const keys: string[] = []
-  // Below them lie the numbers of repair, which are no rows.
+  // Keys below '0' hold repair watermarks, not rows.
   for await (const batch of storage.scan({ from: Buffer.from('0'), to: null }))
     keys.push(...batch.map(({ key }) => hex(key)))
   await storage.close()
   return keys
 }
 
-test('a fourth agent takes over its ranges with all their rows, and nobody keeps more', async () => {
+test('a joining agent receives all rows of its ranges, and the old replicas drop them', async () => {
   const names = ['n1', 'n2', 'n3']
   for (const name of names) await start(name)
   await until(() => allNormal(3), 'founded')
@@ -137,19 +137,20 @@ test('a fourth agent takes over its ranges with all their rows, and nobody keeps
   the(agents[0]).on('ring.changed', ({ details }) => moves.push(...(details.moves ?? [])))
   await start('n4')
   await until(() => allNormal(4), 'joined')
-  // It was prepared, read and done, each time under the same id, which the copy is logged with.
+  // The move goes through three stages under one ID, which also appears in the streaming log.
   expect([moves.length, new Set(moves).size]).toEqual([3, 1])
   expect(words).toContain(
     `Streaming for range movement ${String(moves[0])} is complete on this node.`,
   )
-  // Each says how much it holds, and everybody shows it.
+  // Each agent gossips its load, and every status shows it.
   const shown = (): (number | null)[] =>
     agents.flatMap((agent) => agent.node.status(agent.now()).nodes.map(({ load }) => load))
   await until(() => shown().every((load) => load !== null && load > 100), 'loads')
   const after = await placementBy(the(agents[3]))
   const wanted = (name: string): string[] =>
     all.flatMap(({ key }) => (after(key).includes(name) ? [hex(key)] : [])).sort()
-  // What n4 took over goes from the others once all have confirmed it and the grace is over.
+  // The old replicas drop the moved rows once all nodes have confirmed and the grace period is
+  // over.
   const moved = wanted('n4').length
   await until(async () => (await dropped()) >= moved, 'dropped')
   await stopAll()
@@ -157,7 +158,7 @@ test('a fourth agent takes over its ranges with all their rows, and nobody keeps
   expect(wanted('n4').length).toBeGreaterThan(1000)
 })
 
-test('who keeps no rows is not taken for the place of one that does', async () => {
+test('a node without storage cannot replace a node that stores rows', async () => {
   for (const name of ['n1', 'n2', 'n3']) await start(name)
   await until(() => allNormal(3), 'founded')
   await start('n4', false)
@@ -173,13 +174,13 @@ test('who keeps no rows is not taken for the place of one that does', async () =
   expect(await ask(the(agents[0]), '/v1/changes', change)).toMatchObject(refused)
 })
 
-test("rows are kept by the agent or by a data plane of one's own, not by both", async () => {
+test('startup fails if both kv and an external data plane are enabled', async () => {
   const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
   const both = runAgent(configurationOf({ ...own, kv: true, ownData: true }))
   await expect(both).rejects.toMatchObject({ code: 'data.twice' })
 })
 
-test('rows that lie in the data directory are not forgotten', async () => {
+test('startup without kv fails if the data directory contains rows', async () => {
   const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
   const keeper = await runAgent(configurationOf({ ...own, kv: true }))
   await keeper.ready
@@ -190,7 +191,7 @@ test('rows that lie in the data directory are not forgotten', async () => {
   })
 })
 
-test('a start whose engine failed leaves no rows that would have to be kept', async () => {
+test('a start that failed in the storage engine does not prevent a start without kv', async () => {
   const dataDir = join(base, 'tried')
   await mkdir(dataDir)
   const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir }
@@ -201,21 +202,21 @@ test('a start whose engine failed leaves no rows that would have to be kept', as
 })
 
 test.each([undefined, () => new MemoryStorage()])(
-  'rows whose folder cannot be read are no error that nobody foresaw (engine: %p)',
+  'an unreadable rows directory gives rows.failed (engine: %p)',
   async (storage) => {
     const dataDir = join(base, 'unread')
     const own = configurationOf({ bind: '127.0.0.1:0', api: 'off', dataDir, kv: true })
     const keeper = await runAgent(own, { storage })
     await keeper.ready
     await keeper.stop('now')
-    // Rights would not keep root out.
+    // Uses a file in place of the directory, because permissions would not stop root.
     await rm(join(dataDir, 'rows'), { recursive: true })
     await writeFile(join(dataDir, 'rows'), '')
     await expect(runAgent(own, { storage })).rejects.toMatchObject({ code: 'rows.failed' })
   },
 )
 
-test('rows that are gone are missed, whether their folder is empty or away', async () => {
+test('an empty or missing rows directory gives rows.missing', async () => {
   const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1'), kv: true }
   const keeper = await runAgent(configurationOf(own))
   await keeper.ready
@@ -224,13 +225,13 @@ test('rows that are gone are missed, whether their folder is empty or away', asy
   await rename(lies, join(base, 'elsewhere'))
   const missed = {
     code: 'rows.missing',
-    // It was in no ring: nobody has to be told to let it in.
+    // The node was in no ring, so the advice has no rejoin step.
     steps: [{ do: 'mend' }, { argv: ['mv', own.dataDir, `${own.dataDir}.away`] }, { do: 'mend' }],
   }
   await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
   await mkdir(lies)
   await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
-  // A new disk that is mounted there.
+  // Simulates a new, empty disk mounted at that path.
   await mkdir(join(lies, 'lost+found'))
   await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
   await rm(join(lies, 'lost+found'), { recursive: true })

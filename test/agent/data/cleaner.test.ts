@@ -1,4 +1,7 @@
-/** Old copies go last: after their owners have all of them, and only under the record that says so. */
+/**
+ * Tests the cleanup of ranges that a node no longer owns: rows are deleted only after the owners
+ * have them, and only in the epoch that ordered the cleanup.
+ */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../../src/agent/system/clock.js'
@@ -35,7 +38,7 @@ const drop = (spares: readonly Spare[], keyspaces = ['shop']) => {
   return { kind: 'ring.drop', epoch: 5, spares, keyspaces } as const
 }
 
-test('rows that an owner lacks are handed to it before they are deleted here', async () => {
+test('rows that an owner lacks are handed off before they are deleted', async () => {
   const old = await stage.add('c')
   const [a, b] = [await stage.add('a'), await stage.add('b')]
   const all = rows(2000)
@@ -55,12 +58,12 @@ test('rows that an owner lacks are handed to it before they are deleted here', a
   expect((await b.rows()).get(hex(newer.key))).toBe(hex(newer.value))
 })
 
-test('writes that were on their way to the disk when the range moved do not stay', async () => {
+test('writes that were in flight when the range moved are cleaned up too', async () => {
   const old = await stage.add('c')
   await stage.add('a')
   await stage.add('b')
   const bid = { lock: 'till', token: 1, stamp: { millis: 1, counter: 0, hostId: idOf('n1') } }
-  // The store takes each token by itself, so that these writes need many turns.
+  // The store handles fencing tokens one at a time, so these writes take many event-loop ticks.
   const writes = rows(20).flatMap((entry) => [
     old.versions.bid(entry.key, bid),
     old.versions.put(entry),
@@ -68,11 +71,11 @@ test('writes that were on their way to the disk when the range moved do not stay
   old.cleaner.begin(drop([spare, { ...spare, range: { left: HALF.right, right: HALF.left } }]))
   await until(() => old.cleaner.cleaned === 5, 'cleaned')
   await Promise.all(writes)
-  // The mark that locks guard rows here is no row.
+  // Only the flag that says that this store has fenced rows remains.
   expect([...(await old.rows()).keys()]).toEqual([hex(Buffer.from('!g'))])
 })
 
-test('a long span is deleted in pieces, after each of which the store gives their room back', async () => {
+test('a large span is deleted in chunks, with a compaction after each', async () => {
   const left: number[] = []
   const compact = (): Promise<void> => Promise.resolve(void left.push(70 - cleaner.counts.dropped))
   const { cleaner, storage } = await stage.add('c', Object.assign(new MemoryStorage(), { compact }))
@@ -83,7 +86,7 @@ test('a long span is deleted in pieces, after each of which the store gives thei
   expect(left).toEqual([38, 6, 0])
 })
 
-/** Counts the rows that are read of a span. */
+/** Counts the rows read by scans and digests. */
 class Counting extends MemoryStorage {
   read = 0
 
@@ -101,27 +104,30 @@ class Counting extends MemoryStorage {
   }
 }
 
-// A movement that was cancelled leaves the writes that came meanwhile, all over a large range.
+// A cancelled move leaves behind the writes that arrived during it, scattered over a large range.
 test.each([
   { strays: 4, most: 0 },
   { strays: 400, most: 5000 },
-])('for $strays rows here an owner does not read its whole range', async ({ strays, most }) => {
-  const old = await stage.add('c')
-  const storage = new Counting()
-  const owner = await stage.add('a', storage)
-  await owner.keep(rows(20_000))
-  const left = Array.from({ length: strays }, (_, i) => row(`stray ${i}`, 9, 'x'.repeat(100)))
-  await old.keep(left)
-  const whole = { left: HALF.left, right: HALF.left }
-  old.cleaner.begin(drop([{ ...spare, range: whole, owners: ['a'] }]))
-  await until(() => old.cleaner.cleaned === 5, 'cleaned')
-  expect(storage.read).toBeLessThanOrEqual(most)
-  expect((await old.rows()).size).toBe(0)
-  const found = await owner.rows()
-  expect(left.every(({ key, value }) => found.get(hex(key)) === hex(value))).toBe(true)
-})
+])(
+  'handing off $strays stray rows does not make the owner read its whole range',
+  async ({ strays, most }) => {
+    const old = await stage.add('c')
+    const storage = new Counting()
+    const owner = await stage.add('a', storage)
+    await owner.keep(rows(20_000))
+    const left = Array.from({ length: strays }, (_, i) => row(`stray ${i}`, 9, 'x'.repeat(100)))
+    await old.keep(left)
+    const whole = { left: HALF.left, right: HALF.left }
+    old.cleaner.begin(drop([{ ...spare, range: whole, owners: ['a'] }]))
+    await until(() => old.cleaner.cleaned === 5, 'cleaned')
+    expect(storage.read).toBeLessThanOrEqual(most)
+    expect((await old.rows()).size).toBe(0)
+    const found = await owner.rows()
+    expect(left.every(({ key, value }) => found.get(hex(key)) === hex(value))).toBe(true)
+  },
+)
 
-test('owners that have all of it are sent nothing', async () => {
+test('nothing is sent to owners that already have all rows', async () => {
   const old = await stage.add('c')
   const owners = [await stage.add('a'), await stage.add('b')]
   for (const each of [old, ...owners]) await each.keep(rows(1000))
@@ -133,10 +139,10 @@ test('owners that have all of it are sent nothing', async () => {
   expect(left).toBeGreaterThan(300)
 })
 
-test('nothing goes where another has taken over the address of an owner', async () => {
+test("nothing is deleted if another node has taken over an owner's address", async () => {
   const old = await stage.add('c')
   await stage.add('a')
-  // Whoever lives there now would take the rows, and b would never have them.
+  // If d accepted the rows, b would never get them.
   stage.nodes.set('b', await stage.add('d'))
   await old.keep(rows(100))
   old.cleaner.begin(drop([{ ...spare, owners: ['b'] }]))
@@ -146,7 +152,7 @@ test('nothing goes where another has taken over the address of an owner', async 
   expect((await the(stage.nodes.get('d')).rows()).size).toBe(0)
 })
 
-test('rows are handed over by the record that says so, and stay where the owner has a later one', async () => {
+test('a handoff carries its epoch, and rows stay if the owner is at a later epoch', async () => {
   const old = await stage.add('c')
   const owner = await stage.add('a')
   owner.knows = 6
@@ -159,7 +165,7 @@ test('rows are handed over by the record that says so, and stay where the owner 
   expect((await old.rows()).size).toBe(100)
 })
 
-test('an owner of a released build takes rows as it always did', async () => {
+test('rows can be handed off to an owner that runs a released build', async () => {
   const old = await stage.add('c')
   const owner = await stage.add('a')
   owner.isReleased = true
@@ -169,7 +175,7 @@ test('an owner of a released build takes rows as it always did', async () => {
   expect((await owner.rows()).size).toBe(old.cleaner.counts.dropped)
 })
 
-test('nothing goes while an owner is away, or under another record', async () => {
+test('nothing is deleted while an owner is down or after the epoch has changed', async () => {
   const old = await stage.add('c')
   await stage.add('a')
   await old.keep(rows(100))
@@ -182,7 +188,7 @@ test('nothing goes while an owner is away, or under another record', async () =>
   expect((await old.rows()).size).toBe(100)
 })
 
-test('rows of keyspaces that the record does not know go, and no others', async () => {
+test('only rows of keyspaces that are not in the ring record are deleted', async () => {
   const old = await stage.add('c')
   const kept = [...rows(20), row('key', 1, 'x', 'zoo')]
   const gone = ['a', 'shoe', 'shop2', 'zebra'].map((keyspace) => row('key', 1, 'x', keyspace))
@@ -194,7 +200,7 @@ test('rows of keyspaces that the record does not know go, and no others', async 
   expect([...(await old.rows()).keys()].sort()).toEqual(left)
 })
 
-test('a store that fails for a moment does not keep the node from being clean', async () => {
+test('cleanup completes after a transient storage failure', async () => {
   const storage = new MemoryStorage()
   const node = await stage.add('c')
   const { rpc } = node
@@ -217,7 +223,7 @@ test('a store that fails for a moment does not keep the node from being clean', 
   expect(cleaned).toEqual([5])
 })
 
-test('a lost row that comes first in its keyspace does not keep the node from being clean', async () => {
+test('cleanup completes although the first row of a keyspace is corrupt beyond repair', async () => {
   const lost = row('key', 1, 'x')
   class Damaged extends MemoryStorage {
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -235,7 +241,7 @@ test('a lost row that comes first in its keyspace does not keep the node from be
   expect(node.cleaner.counts.dropped).toBe(1)
 })
 
-test('the bounds of a keyspace that was dropped go, also where no row of it is here', async () => {
+test('the repair watermarks of a dropped keyspace are deleted even if it has no local rows', async () => {
   const node = await stage.add('c')
   const proved = raised({ promise: 7, floor: 7 })
   await node.versions.bind(['a', 'shop', 'zebra'].map(spanOfKeyspace), proved)
@@ -246,7 +252,7 @@ test('the bounds of a keyspace that was dropped go, also where no row of it is h
 })
 
 test.each([1, 500])(
-  'a row that its owner has lost stays so when %i are handed over',
+  'a handoff of %i rows does not overwrite a row that the owner has lost',
   async (count) => {
     const old = rows(count)
     const { key } = the(old[0])

@@ -1,4 +1,7 @@
-/** What a process does until it is killed: copies a range from a source, says when all is here. */
+/**
+ * A child process for the kill -9 test. Streams a range from a source, prints a dot per batch, and
+ * prints the byte count when done.
+ */
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { machineClock } from '../../../src/agent/system/clock.js'
@@ -11,7 +14,7 @@ import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { spanOfKeyspace } from '../../../src/rows/row.js'
 
-/** @param rate bytes a second */
+/** @param rate the throttle in bytes per second */
 export async function copyAndDie(
   directory: string,
   source: string,

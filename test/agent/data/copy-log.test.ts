@@ -1,4 +1,7 @@
-/** How far copies are is worth a restart, and never a refusal to start. */
+/**
+ * Tests the log of streaming progress: it survives a restart, and corruption never prevents
+ * startup.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,7 +12,6 @@ import { LevelWal } from '../../../src/agent/data/level-wal.js'
 const leg = { move: 'm1', part: 'shop (0, 1] 0', source: 'c' }
 
 let directory = ''
-/** What was said; bounded by one test. */
 let warnings: string[] = []
 
 const open = () => openCopyLog(directory, 0, (text) => warnings.push(text))
@@ -24,14 +26,14 @@ beforeEach(async () => {
 
 afterEach(() => rm(join(directory, '..'), { recursive: true, force: true }))
 
-test('it is there after a restart', async () => {
+test('streaming progress survives a restart', async () => {
   const { wal, journal } = await open()
   expect(journal.reached(leg)?.kind).toBe('end')
   expect(warnings).toEqual([])
   await wal.close()
 })
 
-test('one whose files are damaged is thrown away, with a word', async () => {
+test('a corrupt streaming log is discarded with a warning', async () => {
   await rm(join(directory, 'CURRENT'))
   const { wal, journal } = await open()
   expect(warnings).toEqual([expect.stringMatching(/copies is corrupt: CURRENT .* restarts\.$/)])
@@ -41,7 +43,7 @@ test('one whose files are damaged is thrown away, with a word', async () => {
   await wal.close()
 })
 
-test('one that another process has is not', async () => {
+test('a streaming log that is locked by another process is not discarded', async () => {
   const held = await LevelWal.open(directory)
   await expect(open()).rejects.toMatchObject({ trouble: 'locked' })
   await held.close()

@@ -1,6 +1,6 @@
 /**
- * Rows that a disk has changed: they are no answer, the other replicas' take their place, and where
- * nobody can say what they were this is said. Three key-value services, over LevelDB for one.
+ * Tests corrupt rows on three key-value services: a corrupt row is never returned, is restored from
+ * the other replicas, and is reported if it cannot be restored.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
@@ -39,7 +39,7 @@ import { MemoryWal, MOVE, the } from './rig.js'
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]
 
-/** A store whose disk changes rows. */
+/** An in-memory store in which chosen rows fail their checksum until they are overwritten. */
 class AgeingStorage extends MemoryStorage {
   private readonly damaged = new Set<string>()
 
@@ -139,7 +139,10 @@ const put = (name: Name, value: string | null, level = 'QUORUM'): Promise<HttpAn
 const get = (name: Name, level = 'QUORUM'): Promise<HttpAnswer> =>
   getRow(on(name).keyValue, asked(level), 'apple')
 
-/** A write that counts only where the lock guards the row already. */
+/**
+ * Encodes a fenced write request. With `follows`, it applies only if the lock already fences the
+ * row.
+ */
 function firstUnderLock(to: Name, follows: boolean): Uint8Array {
   const stamp = { millis: Date.now() + 1000, counter: 0, hostId: idOf('n2') }
   const guard = { lock: 'nightly', token: 1, own: true, free: false }
@@ -149,37 +152,41 @@ function firstUnderLock(to: Name, follows: boolean): Uint8Array {
   return requestBytes({ epoch, by: idOf('n2'), to: idOf(to), ask })
 }
 
-test('a snapshot does not take the damaged end of a floor for a row that nobody needs', async () => {
+test('a snapshot does not discard a corrupt watermark boundary as an unneeded row', async () => {
   const { storage, versions, sight, keyValue, said } = on('n1')
   await versions.bind([spanOfKeyspace('cart@1')], raised({ promise: 5000, floor: 5000 }))
   for await (const steps of storage.scan(BOUNDS_SPAN)) storage.rot(the(steps.at(-1)).key)
   const mended = new MendedStorage(storage, (of) => keyValue.mender.mend(of))
   const parts = { versions, sight, rpc: {} as Rpc, pace: new Pace(0, machineClock) }
   await new Snapshots({ ...parts, storage: mended }).rowsOf([sight.self]).next()
-  // After a restart the floor would reach over the next keyspace, whose older rows would count as deleted.
+  // Without the boundary, the purge watermark would extend over the next keyspace after a restart,
+  // and its older rows would count as deleted.
   expect((await new VersionedStore(storage).boundsNow()).at(key)).toEqual(NO_BOUNDS)
   expect(said).toEqual([])
 })
 
-describe('a damaged row', () => {
-  test.each(['ALL', 'QUORUM', 'ONE'])('is mended before it is read at %s', async (level) => {
-    await put('n1', 'red', 'ALL')
-    on('n1').storage.rot(key)
-    expect((await get('n1', level)).body).toMatchObject({ value: 'red' })
-    await get('n1', 'ALL')
-    expect(await on('n1').storage.get(key)).toEqual(await on('n2').storage.get(key))
-    expect(on('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
-    expect(on('n1').said).toEqual([expect.stringMatching(/"apple".*"shop@2"/)])
-  })
+describe('a corrupt row', () => {
+  test.each(['ALL', 'QUORUM', 'ONE'])(
+    'is restored from other replicas before a read at %s',
+    async (level) => {
+      await put('n1', 'red', 'ALL')
+      on('n1').storage.rot(key)
+      expect((await get('n1', level)).body).toMatchObject({ value: 'red' })
+      await get('n1', 'ALL')
+      expect(await on('n1').storage.get(key)).toEqual(await on('n2').storage.get(key))
+      expect(on('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+      expect(on('n1').said).toEqual([expect.stringMatching(/"apple".*"shop@2"/)])
+    },
+  )
 
-  test('may be a deletion: the row does not come back', async () => {
+  test('is restored as a tombstone if the row was deleted', async () => {
     await put('n1', 'red', 'ALL')
     await put('n2', null, 'ALL')
     on('n3').storage.rot(key)
     expect((await get('n3', 'ALL')).body).toMatchObject({ found: false })
   })
 
-  test('is mended before another version is merged with it: a newer one is not lost', async () => {
+  test('is restored before an older version is merged, so the newer value survives', async () => {
     await put('n1', 'red', 'ALL')
     const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
     const older = rowEntry({ keyspace: 'shop@2', key: encodeUtf8('apple'), value: key, stamp })
@@ -192,7 +199,7 @@ describe('a damaged row', () => {
     expect(compareBytes(the(held), older.value)).toBeGreaterThan(0)
   })
 
-  test('waits for others that are down, and is no answer meanwhile', async () => {
+  test('makes reads fail until the other replicas are back', async () => {
     await put('n1', 'red', 'ALL')
     on('n1').storage.rot(key)
     down.add('n2')
@@ -202,7 +209,7 @@ describe('a damaged row', () => {
     expect((await get('n1')).body).toMatchObject({ value: 'red' })
   })
 
-  test('is written over, while others are down, by what comes after all that it can have been', async () => {
+  test('is overwritten by a provably newer write while another replica is down', async () => {
     await put('n1', 'red', 'ALL')
     on('n1').storage.rot(key)
     down.add('n2')
@@ -214,7 +221,7 @@ describe('a damaged row', () => {
     expect(on('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
   })
 
-  test('that a majority has damaged is not invented, and whole once it is written again', async () => {
+  test('on a majority of replicas fails QUORUM reads until it is written again', async () => {
     await put('n1', 'red', 'ALL')
     for (const name of ['n1', 'n2']) on(name).storage.rot(key)
     const refused = await get('n1')
@@ -225,7 +232,7 @@ describe('a damaged row', () => {
     expect((await get('n1', 'ALL')).body).toMatchObject({ value: 'green' })
   })
 
-  test('of which there is one copy only is said to be lost, until it is written again', async () => {
+  test('with replication factor 1 is reported as lost until it is written again', async () => {
     found(1)
     await put('n1', 'red')
     for (const name of NAMES) on(name).storage.rot(key)
@@ -238,7 +245,7 @@ describe('a damaged row', () => {
     }
     expect((await put('n2', 'green')).status).toBe(200)
     expect((await get('n3')).body).toMatchObject({ value: 'green' })
-    // The doctor advises to write such rows again, and then finds nothing grave any more.
+    // The doctor advises rewriting such rows, so the finding must no longer be critical afterwards.
     expect(graves.at(-1)).toBe(false)
     expect(the(owner).keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
   })
@@ -246,25 +253,30 @@ describe('a damaged row', () => {
   test.each([
     { how: 'waits for others', rotten: ['n1'], lacks: ['n3'], away: ['n2'] },
     { how: 'is lost', rotten: ['n1', 'n3'], lacks: [], away: [] },
-  ] as const)('that $how is replaced by a write under a lock, not by its token', async (rows) => {
-    for (const name of rows.lacks) down.add(name)
-    await put('n1', 'red')
-    down.clear()
-    for (const name of rows.rotten) on(name).storage.rot(key)
-    for (const name of rows.away) down.add(name)
-    expect(await get('n1')).toMatchObject({ status: 503 })
-    const send = (follows: boolean) =>
-      Promise.all(rows.rotten.map((to) => on(to).keyValue.answer(ASK, firstUnderLock(to, follows))))
-    // The first attempt only presents the token. If the token alone replaced the corrupt row, the
-    // row would seem never to have been written, and a read would return 404.
-    await send(true)
-    down.add('n2')
-    expect(await get('n1')).toMatchObject({ status: 503 })
-    await send(false)
-    expect((await get('n1')).body).toMatchObject({ value: 'green' })
-  })
+  ] as const)(
+    'that $how is replaced by a fenced write, but not by the fencing token alone',
+    async (rows) => {
+      for (const name of rows.lacks) down.add(name)
+      await put('n1', 'red')
+      down.clear()
+      for (const name of rows.rotten) on(name).storage.rot(key)
+      for (const name of rows.away) down.add(name)
+      expect(await get('n1')).toMatchObject({ status: 503 })
+      const send = (follows: boolean) =>
+        Promise.all(
+          rows.rotten.map((to) => on(to).keyValue.answer(ASK, firstUnderLock(to, follows))),
+        )
+      // The first attempt only presents the token. If the token alone replaced the corrupt row, the
+      // row would seem never to have been written, and a read would return 404.
+      await send(true)
+      down.add('n2')
+      expect(await get('n1')).toMatchObject({ status: 503 })
+      await send(false)
+      expect((await get('n1')).body).toMatchObject({ value: 'green' })
+    },
+  )
 
-  test('does not fail the writes of others that go to the disk with it', async () => {
+  test('does not fail other writes in the same disk batch', async () => {
     await put('n1', 'red', 'ALL')
     const { storage } = on('n1')
     storage.rot(key)
@@ -277,7 +289,7 @@ describe('a damaged row', () => {
     expect([bad.status, good.status]).toEqual(['rejected', 'fulfilled'])
   })
 
-  test('is mended on the way where a range is copied, compared or handed over', async () => {
+  test('is restored during scans and digests', async () => {
     await put('n1', 'red', 'ALL')
     const { storage, keyValue } = on('n1')
     const wanted = await storage.digest(ALL_ROWS)
@@ -290,7 +302,7 @@ describe('a damaged row', () => {
     expect(await mended.digest(ALL_ROWS)).toEqual(wanted)
   })
 
-  test('that is damaged again as soon as it is mended ends the scan', async () => {
+  test('fails the scan if it is corrupt again right after being restored', async () => {
     await put('n1', 'red', 'ALL')
     const { storage } = on('n1')
     storage.rot(key)
@@ -303,7 +315,7 @@ describe('a damaged row', () => {
   })
 })
 
-describe('a copy that waits for a damaged row', () => {
+describe('streaming that is blocked by a corrupt row', () => {
   const SECONDS = 20
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
@@ -325,7 +337,7 @@ describe('a copy that waits for a damaged row', () => {
     nameOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId) ?? '',
   })
 
-  /** What an agent answers to those who copy from it. */
+  /** Creates the source side of streaming for a node. */
   function answersOf(name: string): CopyAnswers {
     const { storage, keyValue } = on(name)
     const mended = new MendedStorage(storage, (damaged) => keyValue.mender.mend(damaged))
@@ -368,7 +380,10 @@ describe('a copy that waits for a damaged row', () => {
     })
   }
 
-  /** What the doctor advises, once the copier has told of its copies. */
+  /**
+   * Publishes the streaming progress in a simulated cluster and returns the advice of the
+   * copy.waits finding.
+   */
   function advice(mover: Mover): string | undefined {
     const { world, hosts } = founded(1, { seed: 1 })
     const first = nth(hosts, 0)
@@ -387,7 +402,7 @@ describe('a copy that waits for a damaged row', () => {
     ['or write the row again', () => put('n3', 'green')],
   ]
 
-  test.each(STEPS)('goes on by what the doctor says: %s', async (said, act) => {
+  test.each(STEPS)('resumes after following the advice "%s"', async (said, act) => {
     const copied: string[] = []
     const pass = async (holds: () => boolean): Promise<void> => {
       for (let i = 0; i < SECONDS && !holds(); i++) {
@@ -415,7 +430,7 @@ describe('a copy that waits for a damaged row', () => {
   })
 })
 
-test('one bit that flips in a stored value, its key or its checksum never changes the value', () => {
+test('a single bit flip in a value, key or checksum never yields a wrong value', () => {
   const [row, value] = [encodeUtf8('a key'), encodeUtf8('a value')]
   const stored = summed(row, value)
   expect(valueIn(row, stored, false)).toEqual(Buffer.from(value))

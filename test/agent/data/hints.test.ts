@@ -1,4 +1,7 @@
-/** Real agents: what a replica missed while it was away it has soon after its return, by itself. */
+/**
+ * Tests hinted handoff with real agents: a replica receives the writes that it missed soon after it
+ * returns.
+ */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,7 +18,7 @@ type Name = (typeof NAMES)[number]
 const ROWS = 100
 
 let base = ''
-/** Those started and not stopped. */
+/** The running agents. */
 const agents = new Map<Name, Agent>()
 
 beforeAll(async () => {
@@ -62,7 +65,7 @@ async function ask(name: Name, path: string, method = 'GET', body?: unknown): Pr
   return text
 }
 
-/** Rows that the agent has given to replicas since its start. */
+/** Returns the number of hinted rows that the agent has delivered since it started. */
 async function given(name: Name): Promise<number> {
   const metrics = await ask(name, '/metrics')
   return Number(/^murmur_rows_given\w* (\d+)$/m.exec(metrics)?.[1])
@@ -75,7 +78,7 @@ async function rowsOn(name: Name): Promise<number> {
   return entries
 }
 
-test('a replica that was away has all rows, and nobody says that it lacks some', async () => {
+test('a returning replica receives all missed rows, and replica.behind clears', async () => {
   await stop('n3')
   for (let row = 0; row < ROWS; row++) await ask('n1', `/v1/kv/shop/row${row}`, 'PUT', row)
   expect(await rowsOn('n3')).toBe(0)

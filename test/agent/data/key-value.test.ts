@@ -1,4 +1,4 @@
-/** Three key-value services over a wire and stores of the test's own, and the answers of the API. */
+/** Tests the key-value API with three services over a fake RPC layer and in-memory stores. */
 import { beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { json } from 'node:stream/consumers'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -35,21 +35,25 @@ import { the } from './rig.js'
 const NAMES = ['n1', 'n2', 'n3'] as const
 const first = withKeyspace(founders(...NAMES))
 
-/** What a write is answered with. */
 interface Told {
   readonly stamp: string
   readonly seen: string
 }
 
-/** Names of those that do not answer, and are known not to. */
+/**
+ * Nodes that are down and known to be down. The next set holds nodes that are unreachable but still
+ * considered up.
+ */
 const dead = new Set<string>()
 const silent = new Set<string>()
-/** Those that take what they are asked, and never answer; how many bytes each was asked. */
+/** Nodes that accept requests and never respond, with the number of bytes sent to each. */
 const stuck = new Map<string, number>()
-/** Replicas that are said to have missed a write, and to have taken one. */
+/**
+ * Replicas reported to have missed a write. The next set holds those reported to have stored one.
+ */
 const behind = new Set<string>()
 const took = new Set<string>()
-/** The methods of the questions that nodes have asked each other. */
+/** The method of every RPC between the nodes. */
 const questions: string[] = []
 const services = new Map<string, KeyValue>()
 const stores = new Map<string, MemoryStorage>()
@@ -76,7 +80,7 @@ function rpcTo(): Rpc {
   }
 }
 
-/** A service whose node has stored these records. */
+/** Creates the service of a node whose ring history is `records`. */
 function serviceOf(name: string, records = [first], meeting = 0): KeyValue {
   const node = {
     records,
@@ -117,7 +121,7 @@ function asked(query: Record<string, string> = {}, keyspace = 'shop'): RowQuery 
   return read
 }
 
-/** A body that goes out in pieces, or at once, as JSON has it. */
+/** Returns the response body, parsed as JSON if it is streamed. */
 async function told(answer: Promise<HttpAnswer>): Promise<unknown> {
   const { body } = await answer
   const isWhole = body === null || typeof body !== 'object' || !(Symbol.asyncIterator in body)
@@ -130,8 +134,8 @@ const rooms = {
   untaken: new Room(1024 * 1024 * 16, timer),
 }
 
-describe('rows', () => {
-  test('what one node writes another reads, and a later delete hides it', async () => {
+describe('reading and writing rows', () => {
+  test('a write on one node is readable on another, and a later delete hides it', async () => {
     const wrote = await putRow(kv('n1'), asked(), 'apple', apple)
     expect(wrote).toMatchObject({ status: 200, body: { key: 'apple', level: 'QUORUM' } })
     const read = await getRow(kv('n2'), asked({ level: 'all' }), 'apple')
@@ -141,7 +145,7 @@ describe('rows', () => {
     expect(gone.body).toMatchObject({ found: false, value: null })
   })
 
-  test('shows which replica has which version, and leaves them as they are', async () => {
+  test('getReplicas shows the version on each replica without repairing it', async () => {
     await putRow(kv('n1'), asked(), 'apple', apple)
     silent.add('n3')
     const { stamp } = (await putRow(kv('n1'), asked(), 'apple', encodeUtf8('0.90'))).body as Told
@@ -162,7 +166,7 @@ describe('rows', () => {
     expect(await look()).toEqual(seen)
   })
 
-  test('a write comes after what its client has seen, wherever the clock of its node stands', async () => {
+  test('a write is timestamped after the client\'s "seen" value, unless that is implausibly far ahead', async () => {
     const ahead = `${Date.now() + 60_000}.7`
     const wrote = await putRow(kv('n1'), asked({ seen: ahead }), 'apple', apple)
     expect(wrote.body).toMatchObject({ seen: `${ahead.split('.')[0] ?? ''}.8` })
@@ -170,9 +174,9 @@ describe('rows', () => {
     expect(broken).toMatchObject({ status: 409, body: { error: { code: 'kv.clock' } } })
   })
 
-  test('a write that is repeated with its stamp undoes nothing that was written since', async () => {
+  test('a write retried with its original timestamp does not undo later writes', async () => {
     const { seen } = (await told(serveBatch(kv('n1'), asked(), '{"get":["pear"]}', rooms))) as Told
-    // Its client does not hear of that, or only the stamp with an error.
+    // Assume that the client gets no response, or only an error with the timestamp.
     const { stamp: first } = (await putRow(kv('n1'), asked(), 'apple', apple)).body as Told
     expect((await putRow(kv('n2'), asked(), 'apple', encodeUtf8('0.95'))).status).toBe(200)
     for (const stamp of [first, seen]) {
@@ -184,23 +188,26 @@ describe('rows', () => {
   test.each([
     ['everywhere', NAMES],
     ['on a majority', ['n2', 'n3']],
-  ])('a row stamped a year ahead %s is read, and later writes and deletions win', async (_, on) => {
-    const stamp = { millis: Date.now() + 365 * 86_400_000, counter: 65_535, hostId: idOf('n9') }
-    const keyspace = labelOf(the(first.record.keyspaces[0]))
-    const row = rowEntry({ keyspace, key: encodeUtf8('apple'), value: encodeUtf8('old'), stamp })
-    for (const name of on) await the(stores.get(name)).write([row])
-    const old = (await getRow(kv('n1'), asked(), 'apple')).body as Told & { value: string }
-    expect(old.value).toBe('old')
-    const wrote = await putRow(kv('n1'), asked({ seen: old.seen }), 'apple', apple)
-    expect(wrote.status).toBe(200)
-    const read = await getRow(kv('n2'), asked(), 'apple')
-    expect(read.body).toMatchObject({ value: '0.80', stamp: (wrote.body as Told).stamp })
-    const { seen } = wrote.body as Told
-    expect((await putRow(kv('n3'), asked({ seen }), 'apple', null)).status).toBe(200)
-    expect((await getRow(kv('n2'), asked(), 'apple')).body).toMatchObject({ found: false })
-    const again = await putRow(kv('n1'), asked({ seen }), 'pear', apple)
-    expect(Number.parseInt((again.body as Told).stamp)).toBeLessThan(Date.now() + 60_000)
-  })
+  ])(
+    'a row timestamped a year ahead %s is readable, and later writes and deletes win',
+    async (_, on) => {
+      const stamp = { millis: Date.now() + 365 * 86_400_000, counter: 65_535, hostId: idOf('n9') }
+      const keyspace = labelOf(the(first.record.keyspaces[0]))
+      const row = rowEntry({ keyspace, key: encodeUtf8('apple'), value: encodeUtf8('old'), stamp })
+      for (const name of on) await the(stores.get(name)).write([row])
+      const old = (await getRow(kv('n1'), asked(), 'apple')).body as Told & { value: string }
+      expect(old.value).toBe('old')
+      const wrote = await putRow(kv('n1'), asked({ seen: old.seen }), 'apple', apple)
+      expect(wrote.status).toBe(200)
+      const read = await getRow(kv('n2'), asked(), 'apple')
+      expect(read.body).toMatchObject({ value: '0.80', stamp: (wrote.body as Told).stamp })
+      const { seen } = wrote.body as Told
+      expect((await putRow(kv('n3'), asked({ seen }), 'apple', null)).status).toBe(200)
+      expect((await getRow(kv('n2'), asked(), 'apple')).body).toMatchObject({ found: false })
+      const again = await putRow(kv('n1'), asked({ seen }), 'pear', apple)
+      expect(Number.parseInt((again.body as Told).stamp)).toBeLessThan(Date.now() + 60_000)
+    },
+  )
 
   test('a write wins over an earlier one whose clock was minutes ahead, also after a restart', async () => {
     const level3 = withKeyspace(
@@ -212,20 +219,20 @@ describe('rows', () => {
     for (const name of NAMES) services.set(name, serviceOf(name, [level3]))
     const seen = `${Date.now() + 600_000}.0`
     expect((await putRow(kv('n1'), asked({ seen }), 'apple', encodeUtf8('old'))).status).toBe(200)
-    // It has forgotten the stamps that it saw.
+    // The restarted n3 has forgotten the timestamps that it saw.
     services.set('n3', serviceOf('n3', [level3]))
     expect((await putRow(kv('n3'), asked(), 'apple', apple)).status).toBe(200)
     const read = await getRow(kv('n2'), asked(), 'apple')
     expect(read.body).toMatchObject({ value: '0.80' })
   })
 
-  test('bytes that are no text come in base 64', async () => {
+  test('a value that is not UTF-8 is returned in base64', async () => {
     await putRow(kv('n1'), asked(), 'bytes', Uint8Array.of(255, 0))
     const read = await getRow(kv('n1'), asked(), 'bytes')
     expect(read.body).toMatchObject({ value: '/wA=', encoding: 'base64' })
   })
 
-  test('many rows at once, each with an answer of its own', async () => {
+  test('a batch returns a separate result for each row', async () => {
     const put = JSON.stringify({ put: [['a', '1'], ['b', '2'], ['x'.repeat(40_000), '3']] }) // prettier-ignore
     const wrote = await told(serveBatch(kv('n1'), asked(), put, rooms))
     expect(wrote).toMatchObject({
@@ -239,14 +246,14 @@ describe('rows', () => {
       results: [{ key: 'b', missed: [] }, { error: { code: 'kv.too-long' } }],
     })
     expect((await getRow(kv('n3'), asked(), 'b')).body).toMatchObject({ found: false })
-    // JSON has null for what a program forgot to set: that deletes nothing.
+    // JSON turns an unset value into null, so null must not delete a row.
     for (const text of ['{}', '{"put":[["a",null]]}'])
       expect((await serveBatch(kv('n1'), asked(), text, rooms)).status).toBe(400)
     expect((await getRow(kv('n3'), asked(), 'a')).body).toMatchObject({ value: '1' })
   })
 })
 
-describe('rows that are written together', () => {
+describe('batch writes', () => {
   const third = withKeyspace(
     firstRecord(
       NAMES.map((name) => newcomer(name, 8, 3)),
@@ -262,7 +269,10 @@ describe('rows that are written together', () => {
     for await (const batch of the(stores.get(name)).scan(ALL_ROWS)) count += batch.length
     return count
   }
-  /** A client changes a row of a batch before that has its last answer, and its change is what `last` reads then. */
+  /**
+   * Overwrites one row while the batch still waits for `reply`, then checks that node `last` reads
+   * the new value.
+   */
   const changeMeanwhile = async (
     writing: Promise<unknown>,
     reply: Deferred<undefined>,
@@ -277,7 +287,7 @@ describe('rows that are written together', () => {
     const then = await getRow(kv(last), asked(), 'key 7')
     expect(then.body).toMatchObject({ value: '0.80' })
   }
-  /** A client changes a row that it has read while the batch still waits for n3, which then takes nothing. */
+  /** Checks that a batch does not undo a write made while the batch waits for a slow n3. */
   const expectNotUndone = async (): Promise<void> => {
     const reply = deferred<undefined>()
     const slow = the(services.get('n3'))
@@ -294,7 +304,7 @@ describe('rows that are written together', () => {
     for (const name of NAMES) services.set(name, serviceOf(name, [third]))
   })
 
-  test('take one question to each replica', async () => {
+  test('need one RPC per remote replica', async () => {
     expect(await write()).toMatchObject({ results: written })
     expect(questions).toEqual(['kv/batch', 'kv/batch'])
     for (const name of NAMES) expect(await rowsOf(name)).toBe(pairs.length)
@@ -302,7 +312,7 @@ describe('rows that are written together', () => {
     expect(read.body).toMatchObject({ value: '7' })
   })
 
-  test('go one by one below feature level 3, and while a replica is down', async () => {
+  test('fall back to single writes below feature level 3 or while a replica is down', async () => {
     dead.add('n3')
     const missed = written.map(({ key }) => ({ key, missed: ['n3'] }))
     expect(await write()).toMatchObject({ results: missed })
@@ -312,14 +322,14 @@ describe('rows that are written together', () => {
     expect(new Set(questions)).toEqual(new Set(['kv/ask']))
   })
 
-  test('are written again by themselves where a replica gives no answer', async () => {
+  test('are retried row by row if a replica does not respond', async () => {
     silent.add('n3')
     expect(await write()).toMatchObject({ results: written.map(({ key }) => ({ key })) })
     expect(await rowsOf('n2')).toBe(pairs.length)
     expect([...behind]).toEqual([expect.stringContaining(idOf('n3'))])
   })
 
-  test('do not undo what a client wrote who had read them before all replicas answered', async () => {
+  test('do not undo a later write when a replica fails', async () => {
     const reply = deferred<undefined>()
     const slow = the(services.get('n3'))
     jest.spyOn(slow, 'answer').mockImplementationOnce(async () => {
@@ -331,7 +341,7 @@ describe('rows that are written together', () => {
     await changeMeanwhile(writing, reply, 'n3')
   })
 
-  test('undo no later write either where their ranges change while replicas store them', async () => {
+  test('do not undo a later write when the ring changes during the write', async () => {
     const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4', 8, 3) } as const
     const records = [third]
     for (const name of NAMES) services.set(name, serviceOf(name, records))
@@ -344,7 +354,7 @@ describe('rows that are written together', () => {
     await expectNotUndone()
   })
 
-  test('undo no later write either where a disk has them and says that it failed', async () => {
+  test('do not undo a later write when a disk stores the rows but reports failure', async () => {
     for (const name of NAMES) {
       const store = the(stores.get(name))
       const keep = store.write.bind(store)
@@ -356,7 +366,7 @@ describe('rows that are written together', () => {
     await expectNotUndone()
   })
 
-  test('pass by a row that a lock guards, which is refused as ever', async () => {
+  test('reject a fenced row and write the others', async () => {
     await putRow(kv('n2'), asked({ fence: 'till:7' }), 'key 7', apple)
     const results: object[] = [...written]
     results[7] = { error: { code: 'kv.guarded' } }
@@ -365,7 +375,7 @@ describe('rows that are written together', () => {
     expect(read.body).toMatchObject({ value: '0.80' })
   })
 
-  test('do not count as taken by a replica whose range changes while it stores them', async () => {
+  test('count a replica as missed if its range changes during the write', async () => {
     const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4', 8, 3) } as const
     const records = [third]
     services.set('n2', serviceOf('n2', records))
@@ -380,7 +390,7 @@ describe('rows that are written together', () => {
   })
 })
 
-describe('rows that a lock guards', () => {
+describe('fenced rows', () => {
   const shown = (fence: string): RowQuery => asked({ fence, level: 'ONE' })
   const founding = NAMES.map((name) => newcomer(name, 8, 2))
   const second = withKeyspace(firstRecord(founding, 0))
@@ -388,7 +398,7 @@ describe('rows that a lock guards', () => {
     for (const name of NAMES) services.set(name, serviceOf(name, [second]))
   })
 
-  test('answer its holder, and tell others who has them', async () => {
+  test('accept the lock holder, and reject other clients with the name of the lock', async () => {
     await putRow(kv('n1'), asked(), 'apple', apple)
     const read = await getRow(kv('n2'), shown('doc:17:7'), 'apple')
     expect(read.body).toMatchObject({ value: '0.80', level: 'QUORUM', fence: 'doc:17:7' })
@@ -405,14 +415,14 @@ describe('rows that a lock guards', () => {
     expect(behind.size).toBe(0)
   })
 
-  test('name their lock as a shell takes it', async () => {
+  test('have their lock name shell-quoted in the error advice', async () => {
     await putRow(kv('n1'), shown('my till:1'), 'apple', apple)
     expect((await putRow(kv('n1'), asked(), 'apple', apple)).body).toMatchObject({
       error: { next: expect.stringContaining("--fencing-token 'my till:TOKEN'") },
     })
   })
 
-  test('are free once it has deleted them', async () => {
+  test('are unfenced once the holder deletes them', async () => {
     await putRow(kv('n1'), shown('till:1'), 'apple', apple)
     expect(await putRow(kv('n2'), shown('till:1'), 'apple', null)).toMatchObject({ status: 200 })
     expect(await putRow(kv('n3'), asked(), 'apple', apple)).toMatchObject({ status: 200 })
@@ -421,12 +431,12 @@ describe('rows that a lock guards', () => {
     expect(read.body).not.toHaveProperty('fence')
   })
 
-  test('of which there were none say so', async () => {
+  test('are reported as not found if never written', async () => {
     const read = await getRow(kv('n1'), shown('till:1'), 'none')
     expect(read.body).toMatchObject({ found: false, value: null })
   })
 
-  test('need feature level 2, and a token that is one', async () => {
+  test('require feature level 2 and a well-formed fencing token', async () => {
     const old = withKeyspace(founders('n1'), 1)
     services.set('n1', serviceOf('n1', [old]))
     const answer = await putRow(kv('n1'), shown('till:1'), 'apple', apple)
@@ -445,7 +455,7 @@ describe('rows that a lock guards', () => {
   })
 })
 
-test('where there is no room each row that was not read says so', async () => {
+test('a batch gives kv.busy when the memory budget is exhausted', async () => {
   const none = { work: new Room(0, timer), untaken: new Room(1024 * 1024 * 16, timer) }
   const get = JSON.stringify({ get: ['a', 'b'] })
   const read = await told(serveBatch(kv('n1'), asked(), get, none))
@@ -456,7 +466,7 @@ test('where there is no room each row that was not read says so', async () => {
   expect((await serveBatch(kv('n1'), asked(), put, none)).status).toBe(503)
 })
 
-test('a batch whose rows take long is never silent for as long as a client waits', async () => {
+test('a slow batch sends data often enough to avoid client timeouts', async () => {
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
   try {
     jest
@@ -482,7 +492,7 @@ test('a batch whose rows take long is never silent for as long as a client waits
   }
 })
 
-test('many large rows are read as fast as they are taken, and never all at once', async () => {
+test("a batch read of large rows follows the client's pace, with bounded read-ahead", async () => {
   await putRow(kv('n1'), asked(), 'large', new Uint8Array(ROW_VALUE_BYTES).fill(120))
   const read = jest.spyOn(kv('n1'), 'get')
   const get = JSON.stringify({ get: Array.from({ length: 500 }, () => 'large') })
@@ -494,7 +504,7 @@ test('many large rows are read as fast as they are taken, and never all at once'
   expect(read.mock.calls.length).toBeLessThanOrEqual(2 * READ_AHEAD)
 })
 
-test('a keyspace that was dropped and is created again has none of its rows', async () => {
+test('a keyspace that is dropped and recreated is empty', async () => {
   const records = [first]
   for (const name of NAMES) services.set(name, serviceOf(name, records))
   await putRow(kv('n1'), asked(), 'apple', apple)
@@ -506,8 +516,8 @@ test('a keyspace that was dropped and is created again has none of its rows', as
   expect(read.body).toMatchObject({ found: false, value: null })
 })
 
-describe('failures name who is missing', () => {
-  test('one down: QUORUM goes on, ALL says at once that it cannot', async () => {
+describe('failed requests', () => {
+  test('with one replica down, QUORUM succeeds and ALL fails immediately', async () => {
     dead.add('n3')
     expect((await putRow(kv('n1'), asked(), 'apple', apple)).body).toMatchObject({ missed: ['n3'] })
     const all = await putRow(kv('n1'), asked({ level: 'ALL' }), 'apple', apple)
@@ -515,7 +525,7 @@ describe('failures name who is missing', () => {
     expect(JSON.stringify(all.body)).toContain('3 replicas are required, but these are down: n3')
   })
 
-  test('a datacenter in which nobody is down is not named as lacking', async () => {
+  test('an EACH_QUORUM error names only datacenters that lack replicas', async () => {
     const ring = after(founders('n1', 'n3@dc2/rack1'), [
       { kind: 'create', name: 'both', replication: network({ dc1: 1, dc2: 1 }) },
     ])
@@ -531,25 +541,28 @@ describe('failures name who is missing', () => {
     ['one', 'TWO', '2 replicas are required, but the row has only 1'],
     ['eu', 'QUORUM', 'the row has no replicas'],
     ['eu', 'LOCAL_QUORUM', 'the row has no replicas in this datacenter'],
-  ])('%s has too few copies for %s, and nobody is to be started', async (keyspace, level, why) => {
-    const ring = after(founders('n1', 'n4@dc2/rack1'), [
-      { kind: 'create', name: 'eu', replication: network({ dc2: 1 }) },
-    ])
-    const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
-    const both = after(left, [{ kind: 'create', name: 'one', replication: network({ dc1: 1 }) }])
-    const { body } = await getRow(serviceOf('n1', [both]), { ...asked({ level }), keyspace }, 'a')
-    expect(body).toMatchObject({
-      error: { code: 'kv.unavailable', message: `"a" at ${level}: unavailable: ${why}.` },
-    })
-    expect(JSON.stringify(body)).toContain(`murmur keyspace alter ${keyspace} `)
-  })
+  ])(
+    'keyspace %s with too few replicas for %s advises keyspace alter',
+    async (keyspace, level, why) => {
+      const ring = after(founders('n1', 'n4@dc2/rack1'), [
+        { kind: 'create', name: 'eu', replication: network({ dc2: 1 }) },
+      ])
+      const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
+      const both = after(left, [{ kind: 'create', name: 'one', replication: network({ dc1: 1 }) }])
+      const { body } = await getRow(serviceOf('n1', [both]), { ...asked({ level }), keyspace }, 'a')
+      expect(body).toMatchObject({
+        error: { code: 'kv.unavailable', message: `"a" at ${level}: unavailable: ${why}.` },
+      })
+      expect(JSON.stringify(body)).toContain(`murmur keyspace alter ${keyspace} `)
+    },
+  )
 
-  test('a key that is too long to be written is too long to be read, and no replica is blamed', async () => {
+  test('reading an oversized key gives kv.too-long, not a replica error', async () => {
     const read = await getRow(kv('n1'), asked(), 'k'.repeat(70_000))
     expect(read).toMatchObject({ status: 413, body: { error: { code: 'kv.too-long' } } })
   })
 
-  test('a node that has just started waits for those that it has not heard of', async () => {
+  test('a node that has just started waits for replicas that it has not seen yet', async () => {
     const service = serviceOf('n1', [first], 60_000)
     dead.add('n2').add('n3')
     const row = asked({ timeout: '20000' })
@@ -562,7 +575,7 @@ describe('failures name who is missing', () => {
     setTimeout(() => dead.clear(), 20)
     expect((await Promise.all(asking)).map(({ status }) => status)).toEqual([200, 200, 200])
     dead.add('n2').add('n3')
-    // It looks again after 50 ms, and only while there is time for one more look.
+    // The service polls every 50 ms, but only if the deadline leaves time for another poll.
     let now = machineClock.now()
     jest.spyOn(machineClock, 'now').mockImplementation(() => now)
     jest.spyOn(machineClock, 'sleep').mockImplementation((span) => Promise.resolve((now += span)))
@@ -571,7 +584,7 @@ describe('failures name who is missing', () => {
     expect(read.status).toBe(503)
   })
 
-  test('a node that stood still while it waited writes nothing for a client that has given up', async () => {
+  test('a node that was paused past the deadline does not send the write', async () => {
     const service = serviceOf('n1', [first], 60_000)
     dead.add('n2').add('n3')
     jest.spyOn(machineClock, 'sleep').mockImplementationOnce(() => {
@@ -585,7 +598,7 @@ describe('failures name who is missing', () => {
     expect(questions).toEqual([])
   })
 
-  test('two that cannot be reached, though nobody knows it yet', async () => {
+  test('a write names the unreachable replicas that are not yet marked down', async () => {
     silent.add('n2').add('n3')
     const wrote = await putRow(kv('n1'), asked(), 'apple', apple)
     expect(wrote).toMatchObject({ status: 503, body: { error: { code: 'kv.refused' } } })
@@ -595,16 +608,19 @@ describe('failures name who is missing', () => {
   test.each([
     ['full', 'n2: disk is full'],
     ['failed', 'n2: storage error'],
-  ] as const)('a read says what a store that is %s lacks', async (trouble, says) => {
-    for (const name of ['n2', 'n3'])
-      the(stores.get(name)).get = () =>
-        Promise.reject(new StorageError(trouble, 'It refuses.', 'Look.'))
-    const read = await getRow(kv('n1'), asked(), 'apple')
-    expect(read.status).toBe(503)
-    expect(JSON.stringify(read.body)).toContain(says)
-  })
+  ] as const)(
+    'a read reports the cause if the storage of a replica is %s',
+    async (trouble, says) => {
+      for (const name of ['n2', 'n3'])
+        the(stores.get(name)).get = () =>
+          Promise.reject(new StorageError(trouble, 'It refuses.', 'Look.'))
+      const read = await getRow(kv('n1'), asked(), 'apple')
+      expect(read.status).toBe(503)
+      expect(JSON.stringify(read.body)).toContain(says)
+    },
+  )
 
-  test('a replica that acts on a later record refuses, and the write ends at its deadline', async () => {
+  test('a write times out if the replicas are at a later epoch', async () => {
     const wish = {
       kind: 'replace',
       hostId: idOf('n3'),
@@ -617,7 +633,7 @@ describe('failures name who is missing', () => {
     expect(wrote).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
   })
 
-  test('an agent without a ring does not deny that there is a keyspace', async () => {
+  test('an agent without a ring gives ring.none, not kv.no-keyspace', async () => {
     const alone = serviceOf('n1', [])
     const none = { status: 409, body: { error: { code: 'ring.none' } } }
     expect(await getRow(alone, asked(), 'apple')).toMatchObject(none)
@@ -626,7 +642,7 @@ describe('failures name who is missing', () => {
     alone.close()
   })
 
-  test('no such keyspace, no such level, no rows at all', async () => {
+  test('an unknown keyspace, an invalid query and disabled storage give errors', async () => {
     const none = await getRow(kv('n1'), asked({}, 'none'), 'apple')
     expect(none).toMatchObject({ status: 404, body: { error: { code: 'kv.no-keyspace' } } })
     for (const query of [{ level: 'SOME' }, { timeout: '0' }, { seen: 'x' }])
@@ -635,7 +651,7 @@ describe('failures name who is missing', () => {
   })
 })
 
-test('a replica that is down, or does not answer, is said to have missed a write; no other is', async () => {
+test('only replicas that are down, unreachable or rejecting are recorded as missing a write', async () => {
   const [label] = first.record.keyspaces.map(({ name, born }) => `${name}@${born}`)
   expect((await putRow(kv('n1'), asked({ level: 'ALL' }), 'apple', apple)).status).toBe(200)
   expect([behind.size, [...took].sort()]).toEqual([0, NAMES.map(idOf)])
@@ -648,7 +664,7 @@ test('a replica that is down, or does not answer, is said to have missed a write
     gone.clear()
   }
   behind.clear()
-  // A record later than the one that it is asked under: it refuses, and the others are enough.
+  // n3 is at a later epoch and rejects the write. The other two form a quorum.
   const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4'), loseData: false } as const
   services.set('n3', serviceOf('n3', [first, after(first, [wish])]))
   expect((await putRow(kv('n1'), asked(), 'apple', apple)).status).toBe(200)
@@ -656,12 +672,12 @@ test('a replica that is down, or does not answer, is said to have missed a write
   expect([...behind]).toEqual([`${idOf('n3')} ${the(label)}`])
   behind.clear()
   for (const each of ['n2', 'n3']) dead.add(each)
-  // Nobody was asked: nothing was missed.
+  // The write was never sent, so no replica missed it.
   expect((await putRow(kv('n1'), asked(), 'apple', apple)).status).toBe(503)
   expect([...behind]).toEqual([])
 })
 
-test('a client goes at the pace of the store here, and what waits in it has missed nothing', async () => {
+test('writes wait for the slow local store, which is not recorded as missing them', async () => {
   const store = the(stores.get('n1'))
   const write = store.write.bind(store)
   const disk = deferred<undefined>()
@@ -687,7 +703,7 @@ test('a client goes at the pace of the store here, and what waits in it has miss
   expect(behind.size).toBe(0)
 })
 
-test('for a replica that answers nothing a few megabytes are kept, and it is given the rest later', async () => {
+test('the backlog for a hung replica is limited to a few MiB, and the rest is recorded as missed', async () => {
   stuck.set('n3', 0)
   const large = new Uint8Array(ROW_VALUE_BYTES)
   const wrote = Array.from({ length: 30 }, (_, i) => putRow(kv('n1'), asked(), `row ${i}`, large))
@@ -697,7 +713,7 @@ test('for a replica that answers nothing a few megabytes are kept, and it is giv
   expect([...behind]).toEqual([expect.stringContaining(idOf('n3'))])
 })
 
-test('of a key that comes twice in a batch the last value counts, also when the batch is repeated', async () => {
+test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {
   const rooms = { work: new Room(1024, timer), untaken: new Room(1024, timer) }
   const batch = JSON.stringify({ put: ['9', '1'].map((value) => ['apple', value]) })
   const { body } = await serveBatch(kv('n1'), asked({ stamp: `${Date.now()}.0` }), batch, rooms)

@@ -1,6 +1,6 @@
 /**
- * The embedded store and log: their contracts on a real directory, and what only a disk can show:
- * kills, damage, a second process, no room.
+ * Tests the LevelDB store and write-ahead log on a real directory: their contracts, kill -9,
+ * corruption, locking and a full disk.
  */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
@@ -49,11 +49,11 @@ function inDirectory<Subject extends { close(): Promise<void> }>(
   }
 }
 
-describe('a store in LevelDB', () => {
+describe('LevelStorage', () => {
   const make = inDirectory<Storage>((place) => LevelStorage.open(place))
   for (const { name, run } of storageContract(make, SEED)) test(name, run)
 
-  test('a scan shows nothing that is written meanwhile', async () => {
+  test('a scan does not see concurrent writes', async () => {
     const trial = await make()
     const { subject } = trial
     const large = ['a', 'b', 'c'].map((name) => change(name, SCAN_BYTES))
@@ -68,11 +68,11 @@ describe('a store in LevelDB', () => {
   })
 })
 
-describe('a log in LevelDB', () => {
+describe('LevelWal', () => {
   const make = inDirectory<Wal>((place) => LevelWal.open(place))
   for (const { name, run } of walContract(make, SEED)) test(name, run)
 
-  test('is whole for whoever reads it while all of it is trimmed', async () => {
+  test('a reader sees no gaps while the whole log is trimmed', async () => {
     const wal = await LevelWal.open(directory)
     await wal.append(Array.from({ length: 600 }, () => Uint8Array.of(1)))
     let read = 0
@@ -84,7 +84,7 @@ describe('a log in LevelDB', () => {
     await wal.close()
   })
 
-  test('may refuse an append later than a trim once it is closed', async () => {
+  test('the contract tolerates a closed log that rejects an append later than a trim', async () => {
     const slow = inDirectory<Wal>(async (place) => {
       const wal = await LevelWal.open(place)
       const append = wal.append.bind(wal)
@@ -110,7 +110,7 @@ async function troubleOf(promise: Promise<unknown>): Promise<StorageError> {
   return error
 }
 
-test('a second process is told that the store is in use', async () => {
+test('opening a store twice reports that it is locked', async () => {
   const storage = await LevelStorage.open(directory)
   const error = await troubleOf(LevelStorage.open(directory))
   expect(error.trouble).toBe('locked')
@@ -122,7 +122,7 @@ test.each([
   ['a byte of the log that was changed', '.log', 'change'],
   ['a CURRENT that is gone', 'CURRENT', 'remove'],
   ['a manifest that is gone', 'MANIFEST', 'remove'],
-] as const)('%s is damage, and nothing is overwritten', async (_, name, how) => {
+] as const)('%s is reported as corruption, and nothing is overwritten', async (_, name, how) => {
   const storage = await LevelStorage.open(directory)
   for (let i = 0; i < 20; i++) await storage.write([change(`key ${i}`)])
   await storage.close()
@@ -147,7 +147,7 @@ async function fileCalled(name: string): Promise<string> {
   return join(directory, found)
 }
 
-test('a log that lost a record, or had one changed, says which', async () => {
+test('a log with a missing record reports its position', async () => {
   const wal = await LevelWal.open(directory)
   await wal.append(Array.from({ length: 10 }, (_, i) => Uint8Array.of(i)))
   await wal.close()
@@ -176,7 +176,7 @@ async function positionsIn(wal: Wal): Promise<number[]> {
   return positions
 }
 
-test('a store with too little room refuses writes, goes on reading, and takes them later', async () => {
+test('a store low on disk space rejects writes, serves reads, and recovers when space is freed', async () => {
   let free = 1e9
   const options = { reserve: 1e6, free: () => Promise.resolve(free) }
   const storage = await LevelStorage.open(directory, options)
@@ -205,14 +205,14 @@ function writer(limit = ''): ChildProcess {
   return spawn('sh', ['-c', `${limit}${call}`, process.execPath, code])
 }
 
-/** What a process says, as whole lines: the last may be cut short by a kill. */
+/** Captures the child's output. Drops the last line, which a kill may have truncated. */
 function linesOf(child: ChildProcess): () => string[] {
   let said = ''
   child.stdout?.on('data', (piece: Buffer) => (said += piece.toString()))
   return () => said.split('\n').slice(0, -1)
 }
 
-/** The last batch that was said to be on the disk. */
+/** Returns the number of the last batch that the child reported as durable. */
 function lastIn(lines: readonly string[]): number {
   return Number(lines.filter((line) => line !== 'full').at(-1) ?? 0)
 }
@@ -233,9 +233,9 @@ test('no batch is torn or lost by kill -9 at any moment', async () => {
   }
 })
 
-test('a disk that fills up in the midst of a batch is told, and what was acknowledged is there', async () => {
-  // A file may not grow beyond 256 blocks of 512 bytes: what a write meets is the same as no room,
-  // half a batch in the log. It is met three times, and written on behind it.
+test('a disk that fills up during a batch is reported, and acknowledged batches survive', async () => {
+  // Limits files to 256 blocks of 512 bytes, which acts like a full disk and leaves half a batch in
+  // the log. The child hits the limit three times and keeps writing in between.
   const child = writer(`trap '' XFSZ; ulimit -f 256; `)
   const lines = linesOf(child)
   let complaint = ''
@@ -251,7 +251,7 @@ test('a disk that fills up in the midst of a batch is told, and what was acknowl
   await storage.close()
 })
 
-test('an empty value is read again, whatever memory it lay in', async () => {
+test('an empty value round-trips regardless of its backing buffer', async () => {
   const storage = await LevelStorage.open(directory)
   const key = Buffer.from('k')
   for (const value of [new Uint8Array(), new Uint8Array(new ArrayBuffer(0))]) {

@@ -1,4 +1,4 @@
-/** Agents whose rows go missing, until the rows are back. */
+/** Tests detection and recovery of lost rows with real agents. */
 import { expect, jest, test } from '@jest/globals'
 import { existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ async function post({ api }: Agent, path: string, body: object): Promise<string>
   return (await fetch(`http://${api}/v1/${path}`, request)).text()
 }
 
-/** Founds the ring, and writes 50 rows of which each agent has a copy. */
+/** Waits for the ring, then writes 50 rows that are replicated to every agent. */
 async function fill(a: Agent): Promise<void> {
   await until(() => agents.every((agent) => agent.node.status(agent.now()).epoch !== null))
   const replication = { replication_factor: String(agents.length) }
@@ -38,23 +38,23 @@ async function fill(a: Agent): Promise<void> {
 
 function isCurrent(agent: Agent): boolean {
   const self = agent.node.view(agent.now()).members.find((member) => member.self)
-  return known(self, 'itself').facts.some(({ key }) => key === CURRENT_FACT)
+  return known(self, 'the local member').facts.some(({ key }) => key === CURRENT_FACT)
 }
 
-test('a node whose log has lost rows starts, says so, and is behind until it has them again', async () => {
+test('a node whose LevelDB log lost rows starts, reports rows.lost, and recovers them', async () => {
   const a = await start('a', {})
   const b = await start('b', { seeds: [a.address] })
   await fill(a)
   await Promise.all([a.stop('now'), b.stop('now')])
   const rows = join(base, 'b', 'rows')
-  // All rows are written into one new log.
+  // Rewrites all rows, so that they are in one new log file.
   const before = await LevelStorage.open(rows)
   const written = await entriesOf(before, ALL_ROWS)
   for (const entry of written) await before.write([{ key: entry.key, value: null }])
   await before.close()
   const storage = await LevelStorage.open(rows)
   for (const entry of written) await storage.write([entry])
-  // As repair leaves it: a row up to this time that a replica lacks counts as deleted.
+  // Sets the watermarks as repair would: a missing row older than this counts as deleted.
   const now = Date.now()
   await new VersionedStore(storage).bind([ALL_ROWS], raised({ promise: now, floor: now }))
   await storage.close()
@@ -63,7 +63,7 @@ test('a node whose log has lost rows starts, says so, and is behind until it has
   const say = jest.fn<Log['say']>()
   const first = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
   expect(say).toHaveBeenCalledWith('warn', expect.stringContaining('zeros'), expect.anything())
-  // LevelDB has deleted that log by now.
+  // LevelDB has deleted the corrupt log by now, so the loss must be remembered elsewhere.
   await first.stop('now')
   const again = await start('b', { bind: b.address })
   const found = () => findingsTold(again.node.view(again.now())).map(({ code }) => code)
@@ -78,14 +78,14 @@ test('a node whose log has lost rows starts, says so, and is behind until it has
   expect(existsSync(join(base, 'b', 'rows-were-lost'))).toBe(false)
 })
 
-/** What it holds outlasts its agent. */
+/** Keeps its contents after close. */
 class Lasting extends MemoryStorage {
   override close(): Promise<void> {
     return Promise.resolve()
   }
 }
 
-test('a node whose engine was emptied is named, and is replaced as the doctor says', async () => {
+test('a node whose engine was emptied is reported, and can be replaced as the doctor advises', async () => {
   const engine = new Lasting()
   const parts = { storage: () => engine }
   const a = await start('a', { expect: 3 })

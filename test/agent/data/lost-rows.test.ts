@@ -1,4 +1,4 @@
-/** How a store notices that rows are missing: by zeros in the log of LevelDB, or with an engine that is emptied. */
+/** Tests how a store detects lost rows: zeroed blocks in the LevelDB log, or an emptied engine. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,22 +25,26 @@ const lastBlock = (length: number): number => length - (length % BLOCK)
 test.each([
   ['the first block', 1000, () => 0, 1],
   ['the last block', 1000, lastBlock, 1],
-  // A loss of power may leave any page of a write unwritten, and nobody was told that it is done.
+  // Not a loss: a power failure may leave any page of the last write unwritten, and that write was
+  // never acknowledged.
   ['the last write', 3 * BLOCK, (length: number) => lastBlock(length) - BLOCK, 0],
-])('zeros in %s of the log, whose last row has %d bytes', async (_, last, at, times) => {
-  const storage = await LevelStorage.open(base)
-  for (let i = 0; i < 50; i++)
-    await storage.write([{ key: Uint8Array.of(i), value: Buffer.alloc(i < 49 ? 1000 : last, 1) }])
-  await storage.close()
-  zero(base, at)
-  const onLoss = jest.fn(() => Promise.resolve())
-  const again = await LevelStorage.open(base, { onLoss })
-  expect((await entriesOf(again, ALL_KEYS)).length).toBeLessThan(50)
-  await again.close()
-  expect(onLoss).toHaveBeenCalledTimes(times)
-})
+])(
+  'loss detection with zeros in %s of the log and a last row of %d bytes',
+  async (_, last, at, times) => {
+    const storage = await LevelStorage.open(base)
+    for (let i = 0; i < 50; i++)
+      await storage.write([{ key: Uint8Array.of(i), value: Buffer.alloc(i < 49 ? 1000 : last, 1) }])
+    await storage.close()
+    zero(base, at)
+    const onLoss = jest.fn(() => Promise.resolve())
+    const again = await LevelStorage.open(base, { onLoss })
+    expect((await entriesOf(again, ALL_KEYS)).length).toBeLessThan(50)
+    await again.close()
+    expect(onLoss).toHaveBeenCalledTimes(times)
+  },
+)
 
-test('an engine that is emptied under an agent gives and takes no rows until they are back', async () => {
+test('an engine emptied at run time rejects reads and writes until it is restored', async () => {
   const engine = new MemoryStorage()
   const [heard, onBack] = [jest.fn(), jest.fn()]
   const storage = await openStorage(
@@ -66,11 +70,11 @@ test('an engine that is emptied under an agent gives and takes no rows until the
   await storage.probe()
   expect(heard).toHaveBeenLastCalledWith(undefined)
   expect(await storage.get(row.key)).toEqual(row.value)
-  // The backup lacks a row.
+  // The backup lacks this row, so the cache must not return it.
   expect(storage.recent(later.key)).toBeUndefined()
   expect(onBack).toHaveBeenCalledTimes(1)
 
-  // Nobody scans, or writes.
+  // The probe detects the loss without any scan or write.
   await engine.drop(ALL_KEYS)
   await until(async () => {
     await storage.probe()

@@ -1,4 +1,4 @@
-/** What an agent knows of replicas that lack writes outlives it, and is told again. */
+/** Tests the persistent list of replicas that have missed writes. */
 import { afterAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,7 +19,7 @@ async function opened(): Promise<{ log: MissedLog; told: NodeCommand[] }> {
 
 const hostId = '00000000-0000-0000-0000-000000000003'
 
-test('it is stored and told when a replica misses a write, and told again after a restart', async () => {
+test('a missed write is published once, and again after a restart', async () => {
   const { log, told } = await opened()
   expect(told).toEqual([])
   for (let i = 0; i < 9; i++) log.missedWhileDown(hostId, 'shop@2')
@@ -32,7 +32,7 @@ test('it is stored and told when a replica misses a write, and told again after 
   await again.log.close()
 })
 
-test('after a crash hints may be missing for whom it names, and not after a stop', async () => {
+test('the listed replicas may lack hints after a crash, but not after a clean stop', async () => {
   const { log } = await opened()
   log.missedWhileDown(hostId, 'shop@2')
   await log.close()
@@ -40,11 +40,11 @@ test('after a crash hints may be missing for whom it names, and not after a stop
   expect(crashed.unsure).toEqual([hostId])
   await crashed.close(true)
   expect((await opened()).log.unsure).toEqual([])
-  // That one was not stopped.
+  // The previous instance was never closed, which counts as a crash.
   expect((await opened()).log.unsure).toEqual([hostId])
 })
 
-test('a file that cannot be read is none', async () => {
+test('an unreadable file is treated as empty', async () => {
   writeFileSync(join(folder, 'missed.json'), '{ "missed": [{')
   expect((await opened()).told).toEqual([])
 })

@@ -1,6 +1,6 @@
 /**
- * Ranges on their way: over a real transport, from whom they must come, past breaks, crashes and
- * full disks, and never over a newer row.
+ * Tests range streaming over a real transport: choice of source, broken connections, crashes, full
+ * disks, merging and throttling.
  */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
@@ -32,7 +32,7 @@ beforeEach(() => {
 
 afterEach(() => stage.end())
 
-/** Wraps: about three quarters of the ring. */
+/** Wraps around the ring and covers most of it. */
 const WRAPPED = { left: token(2n ** 62n), right: token(2n ** 61n) }
 
 const task: CopyTask = {
@@ -56,7 +56,7 @@ function within(entries: readonly Entry[], range = WRAPPED): Map<string, string>
 const bytesOf = (entries: readonly Entry[]): number =>
   entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 
-test('all rows of the range come from the replica that loses it, and no others', async () => {
+test('exactly the rows of the range are streamed from the outgoing replica', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   await stage.add('a')
   const all = rows(3000)
@@ -72,8 +72,8 @@ test('all rows of the range come from the replica that loses it, and no others',
 })
 
 test.each([
-  ['the floor of its source', false, 5],
-  ['no floor where its disk has lost rows, which may be those of this copy', true, 0],
+  ['the purge watermark of its source', false, 5],
+  ['no purge watermark if its disk has lost rows', true, 0],
 ])('a new replica takes %s', async (_, hasLost, floor) => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const kept = row('one', 2, 'x')
@@ -85,7 +85,7 @@ test.each([
   expect((await target.versions.boundsNow()).at(kept.key)).toEqual({ promise: 5, floor })
 })
 
-test('no row is replaced by an older one, and none is kept that is older', async () => {
+test('streaming keeps the newer version of each row', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const whole = { ...task, range: { left: token(0), right: token(0) } }
   const old = Array.from({ length: 50 }, (_, i) => row(`key ${i}`, 10, `old ${i}`))
@@ -101,8 +101,8 @@ test('no row is replaced by an older one, and none is kept that is older', async
   )
 })
 
-describe('when the replica that loses the range is dead', () => {
-  test('a majority of the others is merged, the newest of each row', async () => {
+describe('when the outgoing replica is dead', () => {
+  test('the newest version of each row is merged from a majority of the others', async () => {
     const target = await stage.add('y')
     const [a, b] = [await stage.add('a'), await stage.add('b')]
     stage.down.add('c')
@@ -121,7 +121,7 @@ describe('when the replica that loses the range is dead', () => {
     expect(found).toEqual(new Map(wanted.map(({ key, value }) => [hex(key), hex(value)])))
   })
 
-  test('it waits for a majority, says for whom, and goes on with whoever comes back', async () => {
+  test('streaming waits for a majority, names the missing nodes, and resumes when one returns', async () => {
     const [target, source] = [await stage.add('y'), await stage.add('c')]
     const a = await stage.add('a')
     for (const name of ['c', 'b']) stage.down.add(name)
@@ -138,13 +138,13 @@ describe('when the replica that loses the range is dead', () => {
   })
 })
 
-test('a copy that ends after its movement was cancelled leaves no trace where all was deleted', async () => {
+test('a stream that ends after its move was cancelled and cleaned up leaves no trace', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const whole = { ...task, range: { left: token(0), right: token(0) } }
   const all = rows(10)
   await source.keep(all)
   await source.versions.bind([ALL_ROWS], () => ({ promise: 10, floor: 10 }))
-  // The disk takes long for the last note of the copy.
+  // Delays the last journal write of the stream.
   const { journal } = target
   const note = journal.note.bind(journal)
   let [isNoting, goOn] = [false, (): void => undefined]
@@ -164,12 +164,13 @@ test('a copy that ends after its movement was cancelled leaves no trace where al
   goOn()
   await until(() => mover.progress().length === 0, 'the copy has ended')
   expect(await target.rows()).toEqual(new Map())
-  // With a floor but without the rows, the next copy of the range would count all of them as deleted.
+  // If the purge watermark remained without the rows, the next stream of this range would treat
+  // them all as deleted.
   await target.versions.merge(all)
   expect((await target.rows()).size).toBe(all.length)
 })
 
-test('a source that does not act on the epoch yet is asked again', async () => {
+test('streaming retries a source that is at an older epoch or does not trust its disk', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   await source.keep(rows(10))
   stage.epoch = 4
@@ -186,7 +187,7 @@ test('a source that does not act on the epoch yet is asked again', async () => {
   await until(() => target.copied.length === 1, 'copied')
 })
 
-test('a movement that is over is given up', async () => {
+test('streaming stops when the move no longer exists', async () => {
   const target = await stage.add('y')
   stage.down.add('c')
   const mover = target.mover()
@@ -197,7 +198,7 @@ test('a movement that is over is given up', async () => {
   expect(target.copied).toEqual([])
 })
 
-test('broken connections cost little: it goes on where it was', async () => {
+test('streaming resumes from its position after a broken connection', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const all = rows(8000, 300)
   await source.keep(all)
@@ -218,15 +219,15 @@ test('broken connections cost little: it goes on where it was', async () => {
 })
 
 /**
- * How many rows are copied, and after how many batches the process is killed: in the suite once before the first note of
- * how far it is, which comes after 8 MiB, and once behind that. The fewer rows are left, the slower they come.
+ * The row count, and the batch counts after which the child is killed: at least once before and
+ * once after the first checkpoint at 8 MiB. With fewer rows the rate is lower.
  */
 const killed = sample(
   { count: 30_000, kills: [1, 30, 45], rate: 30_000_000 },
   { count: 16_000, kills: [1, 40], rate: 10_000_000 },
 )
 
-test('kill -9 of the one that copies, at any moment, costs a part of the way and no row', async () => {
+test('streaming resumes from a checkpoint after kill -9 and loses no row', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-killed-'))
   const source = await stage.add('c')
   const all = rows(killed.count, 1000)
@@ -262,7 +263,7 @@ test('kill -9 of the one that copies, at any moment, costs a part of the way and
   await rm(directory, { recursive: true })
 })
 
-test('a full disk is waited for and told, and nothing is lost', async () => {
+test('streaming reports a full disk, waits, and loses no row', async () => {
   let full = true
   class Small extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -283,7 +284,7 @@ test('a full disk is waited for and told, and nothing is lost', async () => {
   expect(await target.rows()).toEqual(within(all))
 })
 
-test('rows that a disk lied about are found by their digests and fetched again', async () => {
+test('rows that the disk silently dropped are detected by digest and fetched again', async () => {
   let lies = 3
   class Liar extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -298,7 +299,7 @@ test('rows that a disk lied about are found by their digests and fetched again',
   expect(await target.rows()).toEqual(within(all))
 })
 
-test('many ranges move, so many at a time, and one word says that all are here', async () => {
+test('a move of many ranges reports completion exactly once', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   const all = rows(2000)
   await source.keep(all)
@@ -316,7 +317,7 @@ test('many ranges move, so many at a time, and one word says that all are here',
   expect(await target.rows()).toEqual(within(all, range))
 })
 
-test('ranges whose source is away keep no place from those that can be copied', async () => {
+test('ranges whose source is down do not block other ranges', async () => {
   const [target, source] = [await stage.add('y'), await stage.add('c')]
   await source.keep(rows(100))
   stage.moves.add('m2')
@@ -332,7 +333,7 @@ test('ranges whose source is away keep no place from those that can be copied', 
   mover.close()
 })
 
-test('a range that was copied before a restart is here, though its source has died since', async () => {
+test('a range completed before a restart stays complete although its source has died', async () => {
   const wal = new MemoryWal()
   const storage = new MemoryStorage()
   const [target, source] = [await stage.add('y', storage, wal), await stage.add('c')]
@@ -351,9 +352,9 @@ test('a range that was copied before a restart is here, though its source has di
   again.close()
 })
 
-/** Time that passes only while somebody waits, and then a little more if so told. */
+/** A clock that advances only through its own methods. */
 class Virtual {
-  /** Milliseconds that whoever waits is woken too late. */
+  /** Extra delay added to every sleep, to simulate a busy event loop. */
   late = 0
   private at = 0
 
@@ -361,7 +362,7 @@ class Virtual {
     return this.at
   }
 
-  /** Somebody works so long. */
+  /** Simulates synchronous work of this duration. */
   pass(millis: number): void {
     this.at += millis
   }
@@ -373,15 +374,15 @@ class Virtual {
   }
 }
 
-describe('a pace', () => {
-  test('holds those who share it to its bytes a second', async () => {
+describe('the rate limiter', () => {
+  test('limits concurrent callers to the shared rate', async () => {
     const time = new Virtual()
     const pace = new Pace(1_000_000, time)
     await Promise.all(Array.from({ length: 10 }, () => pace.take(10_000)))
     expect(time.now()).toBe(90)
   })
 
-  test('is another from the moment on that it is changed', async () => {
+  test('applies a new rate immediately', async () => {
     const time = new Virtual()
     const pace = new Pace(1_000_000, time)
     await pace.take(10_000)
@@ -391,7 +392,7 @@ describe('a pace', () => {
     expect(time.now()).toBe(110)
   })
 
-  test('gives way to clients where the process is woken late, and comes back to itself', async () => {
+  test('slows down while clients are active and the event loop lags, then recovers', async () => {
     const time = new Virtual()
     let busy = true
     const pace = new Pace(1_000_000, time, () => busy)
@@ -403,7 +404,7 @@ describe('a pace', () => {
     expect(await millisFor(100)).toBeCloseTo(990, 0)
     time.late = 20
     await millisFor(10)
-    // A sixteenth: ten milliseconds of it take 160, and nothing is slower than that.
+    // The rate bottoms out at 1/16, so each 10 ms take lasts 160 ms.
     expect(await millisFor(10)).toBeCloseTo(1600, -2)
     time.late = 0
     await millisFor(40)
@@ -413,7 +414,7 @@ describe('a pace', () => {
     expect(await millisFor(10)).toBeLessThan(400)
   })
 
-  test('leaves most of the time to clients where rows are compared', async () => {
+  test('leaves most of the time to clients while rows are compared', async () => {
     const time = new Virtual()
     let busy = true
     const pace = new Pace(0, time, () => busy)
@@ -421,7 +422,7 @@ describe('a pace', () => {
     const work = (): Promise<void> => pace.inTurns(forty, () => time.pass(0.5))
     await work()
     expect(time.now()).toBe(200)
-    // Two at a time share what there is.
+    // Two concurrent jobs share the same time budget.
     await Promise.all([work(), work()])
     expect(time.now()).toBeGreaterThan(200 + 9 * 40)
     busy = false
@@ -431,9 +432,12 @@ describe('a pace', () => {
   })
 })
 
-describe('the settings of the mover hold', () => {
+describe('streaming limits', () => {
   const rate = 200_000
-  /** How long a copy of all rows takes, in virtual milliseconds, and for how many bytes. */
+  /**
+   * Streams from each source. Returns the virtual time taken and the time that one stream needs at
+   * the rate limit.
+   */
   async function took(settings: Partial<MoverSettings>, sources: readonly string[]) {
     const time = new Virtual()
     const target = await stage.add('y')
@@ -446,20 +450,20 @@ describe('the settings of the mover hold', () => {
     return { millis: time.now(), least: (bytes / rate) * 1000 }
   }
 
-  test('for all that comes', async () => {
+  test('rate limits the total over all sources', async () => {
     const { millis, least } = await took({ rate, parallel: 2 }, ['c', 'd'])
-    // The last batch of all is on its way before it is paid for.
+    // The last batch is sent before the limiter charges for it.
     expect(millis).toBeGreaterThan(1.5 * least)
     expect(millis).toBeLessThan(2.2 * least)
   })
 
-  test('for what comes from one node', async () => {
+  test('linkRate limits each source separately', async () => {
     const { millis, least } = await took({ linkRate: rate, parallel: 2 }, ['c', 'd'])
     expect(millis).toBeGreaterThan(0.6 * least)
     expect(millis).toBeLessThan(1.3 * least)
   })
 
-  test('for ranges at a time', async () => {
+  test('parallel limits the number of concurrent ranges', async () => {
     const [target, source] = [await stage.add('y'), await stage.add('c')]
     await source.keep(rows(2000, 500))
     const borders = Array.from({ length: 9 }, (_, i) => token(BigInt(i) * 2n ** 59n))
@@ -469,7 +473,7 @@ describe('the settings of the mover hold', () => {
     let [most, streams] = [0, 0]
     source.onStream = async (change) => {
       most = Math.max(most, (streams += change))
-      // None ends before three have met, and a fourth would have time to come.
+      // Holds each stream until three are open, and long enough for a fourth to start.
       await until(() => most >= 3, 'three ranges at a time')
       await sleep(5)
     }

@@ -1,6 +1,6 @@
 /**
- * An engine of somebody else under the rows: held to the contract of LevelDB, refused where it is not
- * that of the node, and named when it fails, fills up or does not answer.
+ * Tests user-supplied storage engines: the storage contract, identity checks, invalid results,
+ * failures and timeouts.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
@@ -35,7 +35,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(directory, { recursive: true }))
 
-/** What it holds outlasts its end, as on a disk. */
+/** Keeps its contents after close, like a disk. */
 class Lasting extends MemoryStorage {
   override close(): Promise<void> {
     return Promise.resolve()
@@ -56,7 +56,7 @@ function over(engine: Engine, reserve = 0): EngineStorage {
 
 const entry = { key: Uint8Array.of(0x30, 1), value: Uint8Array.of(1, 2, 3) }
 
-describe('with what an agent puts around it, it', () => {
+describe('EngineStorage over a custom engine', () => {
   const cases = storageContract(() => {
     const engine = new Lasting()
     let subject = over(engine)
@@ -72,7 +72,7 @@ describe('with what an agent puts around it, it', () => {
   for (const { name, run } of cases) test(name, run)
 })
 
-test('what it has changed is no answer, and its rows are weighed', async () => {
+test('a value changed by the engine fails its checksum, and size counts the stored bytes', async () => {
   const engine = new MemoryStorage()
   const storage = over(engine)
   await storage.write([entry])
@@ -82,7 +82,7 @@ test('what it has changed is no answer, and its rows are weighed', async () => {
   await expect(storage.get(entry.key)).rejects.toBeInstanceOf(DamagedRow)
 })
 
-/** An async generator, as a module without types may write it. */
+/** Yields any value, as an untyped JavaScript engine might. */
 async function* yielding(batch: unknown): AsyncGenerator {
   yield await Promise.resolve(batch)
 }
@@ -92,7 +92,7 @@ test.each<[string, object, string]>([
   ['scan', { scan: () => Promise.resolve([]) }, '`async *scan`'],
   ['scan', { scan: () => yielding(entry) }, '`scan` yielded an object'],
   ['scan', { scan: () => yielding([{ ...entry, key: 'a' }]) }, '`scan` returned a string'],
-])('what its `%s` answers is refused where it is something else', async (call, own, why) => {
+])('a result of the wrong type from `%s` is rejected', async (call, own, why) => {
   const storage = over(Object.assign(new MemoryStorage(), own))
   const asked =
     call === 'get' ? storage.get(entry.key) : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
@@ -100,7 +100,7 @@ test.each<[string, object, string]>([
   await expect(asked).rejects.toMatchObject({ trouble: 'failed', message })
 })
 
-test('what it leaves out of a long span is asked for again, and told', async () => {
+test('a truncated scan or drop is continued and reported', async () => {
   const page = 100
   const first = async (engine: Engine, span: Span): Promise<Entry[]> => {
     const all: Entry[] = []
@@ -136,7 +136,7 @@ test('what it leaves out of a long span is asked for again, and told', async () 
   expect(await storage.digest(ALL_KEYS)).toMatchObject({ entries: 0 })
 })
 
-test('whatever it throws is told with its name, and that it works again', async () => {
+test('engine errors are reported with the module name, and so is recovery', async () => {
   let trouble: Error | undefined
   const storage = over(
     new (class extends MemoryStorage {
@@ -162,7 +162,7 @@ test('whatever it throws is told with its name, and that it works again', async 
   })
 })
 
-test('while it does not answer nothing more is asked of it, and no write comes late', async () => {
+test('a hung engine gets no further calls, and queued writes are not applied late', async () => {
   const done: string[] = []
   let answer = (): void => undefined
   const storage = over(
@@ -194,7 +194,7 @@ describe('a data directory', () => {
 
   beforeEach(() => mkdir(join(directory, 'rows')))
 
-  test('knows its engine again, and takes no other', async () => {
+  test('accepts the engine that it was created with and rejects any other', async () => {
     const engine = new Lasting()
     for (let start = 0; start < 2; start++)
       await (await openStorage(options(), named(engine))).close()
@@ -212,7 +212,7 @@ describe('a data directory', () => {
     await expect(openStorage(other, named(used))).rejects.toThrow(/does not belong/)
   })
 
-  test('of LevelDB is left alone', async () => {
+  test('created with LevelDB rejects a custom engine', async () => {
     await (await openStorage(options())).close()
     await expect(openStorage(options(), named(new Lasting()))).rejects.toMatchObject({
       code: 'rows.other-engine',
@@ -220,7 +220,7 @@ describe('a data directory', () => {
     })
   })
 
-  test('goes on where a crash came between the mark of the engine and its own', async () => {
+  test('recovers from a crash between writing the engine ID to the engine and to disk', async () => {
     const engine = new Lasting()
     let crashes = true
     const crashing = new (class extends Lasting {
@@ -236,7 +236,7 @@ describe('a data directory', () => {
     await (await openStorage(options(), named(engine))).close()
   })
 
-  test('has the name of its own mark on the disk before the engine gets the id', async () => {
+  test('syncs its marker file before the ID is written to the engine', async () => {
     const place = options().directory
     const handle = await open(place)
     const { ino } = await handle.stat()
@@ -259,20 +259,20 @@ describe('a data directory', () => {
     }
   })
 
-  test('is not begun by something that is no engine', async () => {
+  test('rejects an object that lacks the engine methods', async () => {
     const open = (() => ({ get: 1 })) as unknown as OpenEngine
     const opened = openStorage(options(), { name: './own.mjs', open })
     await expect(opened).rejects.toThrow(/get, write, scan, drop, close/)
   })
 
-  test('of an engine that never opened is as good as new for LevelDB', async () => {
+  test('can still use LevelDB if the custom engine never opened', async () => {
     const open = (): Promise<Engine> => Promise.reject(new Error('no such table'))
     await expect(openStorage(options(), { name: './own.mjs', open })).rejects.toThrow(/no such/)
     await (await openStorage(options())).close()
   })
 })
 
-test('an agent whose engine fails at its start can be started again in the same program', async () => {
+test('an agent whose engine fails at startup can be restarted in the same process', async () => {
   const engine = new Lasting()
   const start = () => {
     const places = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
@@ -287,7 +287,7 @@ test('an agent whose engine fails at its start can be started again in the same 
   await (await start()).stop('now')
 })
 
-test('an agent whose engine fails at its end has ended, and can be started again', async () => {
+test('an agent whose engine fails on close still stops and can be restarted', async () => {
   const engine = new Lasting()
   const start = () => {
     const places = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
@@ -300,7 +300,7 @@ test('an agent whose engine fails at its end has ended, and can be started again
   await (await start()).stop('now')
 })
 
-test('a module that opens none is named, and so is one for an agent without rows', async () => {
+test('an invalid engine module, or an engine without kv, gives a clear error', async () => {
   const file = join(directory, 'none.mjs')
   await writeFile(file, 'export default 1\n')
   await expect(engineFrom(file)).rejects.toThrow(/default export/)
@@ -314,12 +314,12 @@ test('a module that opens none is named, and so is one for an agent without rows
   await expect(runAgent(configurationOf({ ...places, storage: file }))).rejects.toThrow(/`storage`/)
 })
 
-test('a first start that fails late leaves nothing running, and does not make the engine that of another node', async () => {
+test('a first start that fails late leaks no timers, and the engine stays usable', async () => {
   const engine = new Lasting()
   const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'new'), kv: true }
   const start = (service: string[]) =>
     runAgent(configurationOf({ ...own, service }), { storage: () => engine })
-  // One more than an agent takes, all at a port of this test.
+  // One service more than the limit, all on a port that this test owns.
   const server = createServer((socket) => socket.destroy())
     .listen(0, '127.0.0.1')
     .unref()
@@ -340,7 +340,7 @@ test('a first start that fails late leaves nothing running, and does not make th
   server.close()
 })
 
-test('nor does one in which the engine takes the mark, and its answer is lost', async () => {
+test('the engine stays usable if the write of its ID succeeds but reports an error', async () => {
   const engine = new Lasting()
   const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'new'), kv: true }
   const start = () => runAgent(configurationOf(own), { storage: () => engine })
@@ -353,7 +353,7 @@ test('nor does one in which the engine takes the mark, and its answer is lost', 
   await (await start()).stop('now')
 })
 
-test('a scan that broke off while the engine was silent is ended once it answers', async () => {
+test('a scan aborted by an engine timeout is closed once the engine responds', async () => {
   const engine = new MemoryStorage()
   let cursors = 0
   let answer = (): void => undefined
@@ -378,7 +378,7 @@ test('a scan that broke off while the engine was silent is ended once it answers
   expect(cursors).toBe(0)
 })
 
-test('a scan that empty arrays fails where the engine is tried', async () => {
+test('a scan that keeps yielding empty arrays fails', async () => {
   const engine = new (class extends MemoryStorage {
     override async *scan(): AsyncIterable<readonly Entry[]> {
       for (let i = 0; i < 2000; i++) yield await Promise.resolve([])

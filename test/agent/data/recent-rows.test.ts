@@ -1,4 +1,4 @@
-/** What a store keeps in memory of the rows that it has written and read last. */
+/** Tests the in-memory cache of recently written and read rows. */
 import { expect, test } from '@jest/globals'
 import { LevelEngine } from '../../../src/agent/data/level-engine.js'
 import { SummedStorage } from '../../../src/agent/data/summed-storage.js'
@@ -12,7 +12,7 @@ import { Unsynced } from '../../rows/unsynced.js'
 const changesOf = (count: number, text: string): Change[] =>
   Array.from({ length: count }, (_, i) => ({ key: Buffer.from(`k${i}`), value: Buffer.from(text) }))
 
-test('rows of a copied range keep out none that clients ask for, and take the place of their former values', async () => {
+test('a bulk write updates cached rows but adds no new ones', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-recent-'))
   const storage = new SummedStorage(new LevelEngine(await LevelFile.open(folder, { reserve: 0 })))
   const recent = (i: number): string | undefined => {
@@ -31,7 +31,7 @@ test('rows of a copied range keep out none that clients ask for, and take the pl
   }
 })
 
-test('a value that was refused is read once it has appeared all the same', async () => {
+test('a failed write that later reaches the disk is not hidden by the cache', async () => {
   const engine = new Unsynced()
   const storage = new SummedStorage(engine)
   const value = async (): Promise<string> =>

@@ -1,4 +1,7 @@
-/** Rows that released builds stored: each opens whole, gets its checksum, and keeps older builds out. */
+/**
+ * Tests the upgrade of stores written by released builds: rows stay intact, get checksums, and
+ * older builds are locked out.
+ */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -31,7 +34,7 @@ async function textsIn(storage: Storage): Promise<Map<string, string | null>> {
 }
 
 test.each(['data-da68b56.tgz'])(
-  '%s opens whole, before and after its rows have sums',
+  '%s is intact before and after checksums are added',
   async (file) => {
     execFileSync('tar', ['xzf', join(process.cwd(), 'test/released', file), '-C', directory])
     const lines = readFileSync(join(directory, 'rows.csv'), 'utf8').trim().split('\n')
@@ -53,13 +56,14 @@ test.each(['data-da68b56.tgz'])(
       expect(await again.digest(ALL_ROWS)).toEqual(before)
       expect(await again.addChecksums()).toBe(0)
       await again.close()
-      // A released build reads every log before it opens a store, and does not open one like this.
+      // A released build validates every log file before it opens a store, so this invalid one
+      // locks it out.
       expect(isWholeLog(readFileSync(join(place, KEEP_OUT)))).toBe(false)
     }
   },
 )
 
-test('what keeps older builds out is on the disk before the first row', async () => {
+test('the file that locks out older builds is synced before the first row is written', async () => {
   const handle = await open(directory)
   const synced = new Set<number>()
   const sync = jest.spyOn(Object.getPrototypeOf(handle) as typeof handle, 'sync')
@@ -76,7 +80,7 @@ test('what keeps older builds out is on the disk before the first row', async ()
     expect(synced).toContain(statSync(path).ino)
 })
 
-test('giving sums may end at any moment, and goes on where it was, with writes in between', async () => {
+test('adding checksums can be interrupted and resumed, with concurrent writes', async () => {
   const all = rows(3000, 100)
   const older = await LevelFile.open(directory)
   await older.write(0, (level) =>
@@ -100,7 +104,7 @@ test('giving sums may end at any moment, and goes on where it was, with writes i
   await second.close()
 })
 
-test('a scan that began before all rows had sums does not take the later ones for damaged', async () => {
+test('a scan that started before checksums were added reports no false corruption', async () => {
   const all = rows(3000, 1000)
   const older = await LevelFile.open(directory)
   await older.write(0, (level) =>
@@ -117,16 +121,16 @@ test('a scan that began before all rows had sums does not take the later ones fo
   await storage.close()
 })
 
-test('a table file with flipped bits gives no other value, whatever LevelDB makes of them', async () => {
+test('bit flips in a table file never yield a wrong value', async () => {
   const all = rows(400, 2000)
   const storage = await LevelStorage.open(directory)
   await storage.write(all)
   await storage.close()
-  // What the log holds becomes one table at the next start; there is nothing to compact.
+  // Reopening turns the log into a single table file.
   await (await LevelStorage.open(directory)).close()
   for (const name of readdirSync(directory).filter((each) => each.endsWith('.ldb'))) {
     const bytes = readFileSync(join(directory, name))
-    // The index at the end of the file is LevelDB's own: without it the file is no table.
+    // Spares the index at the end of the file, without which LevelDB cannot read the table at all.
     for (let at = 700; at < bytes.length - 4000; at += 20_011)
       bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at)
     writeFileSync(join(directory, name), bytes)

@@ -1,4 +1,4 @@
-/** Real agents compare their rows by themselves: nobody reads them, and no hint is there. */
+/** Tests background anti-entropy repair with real agents, without read repair or hints. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,11 +14,11 @@ import { hex, row, rows, the } from './rig.js'
 
 const ROWS = 300
 const DELETED = 20
-/** One for each token of three nodes, and one more where the ring begins. */
+/** One repair segment per token of three nodes, plus one for the split at the start of the ring. */
 const PIECES = 3 * 16 + 1
 
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 const agents = new Map<string, Agent>()
 
 beforeEach(async () => {
@@ -54,7 +54,7 @@ async function ask(path: string, init?: RequestInit): Promise<unknown> {
   return answer.json()
 }
 
-/** Pieces that were compared since they started. */
+/** Returns the number of segments that the running agents have compared since they started. */
 async function compared(): Promise<number> {
   const texts = await Promise.all(
     [...agents.values()].map(async ({ api }) => (await fetch(`http://${api}/metrics`)).text()),
@@ -78,7 +78,7 @@ async function rowsOf(name: string): Promise<string> {
   return found.join('\n')
 }
 
-test('rows that one replica has get to the others, and marks of deletions go once all had them', async () => {
+test('repair copies rows to all replicas and purges tombstones once all replicas had them', async () => {
   const names = ['n1', 'n2', 'n3']
   for (const name of names) await start(name)
   const epochs = (): (number | null)[] =>
@@ -94,7 +94,8 @@ test('rows that one replica has get to the others, and marks of deletions go onc
     Array.from({ length: DELETED }, (_, i) => row(`deleted ${i}`, millis, value, 'shop@2'))
   await store('n1', deleted(2, null))
   await store('n2', deleted(1, 'old'))
-  // Whoever starts compares all it keeps: once to prove it, and once more to forget the marks.
+  // An agent repairs all its ranges at startup. One pass makes the replicas equal, and another
+  // purges the tombstones.
   const areEqual = async (): Promise<boolean> => {
     for (const name of names) await start(name)
     await until(async () => (await compared()) >= PIECES, 'compared')

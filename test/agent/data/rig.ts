@@ -1,4 +1,7 @@
-/** Nodes with data that see each other as the test says: real transport, stores of any kind. */
+/**
+ * Fixtures for streaming and cleanup tests: data nodes with a real transport, any storage, and a
+ * cluster view that the test controls.
+ */
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { machineClock } from '../../../src/agent/system/clock.js'
@@ -21,7 +24,7 @@ import type { Logged, Position, Wal } from '../../../src/rows/wal.js'
 
 export const MOVE = 'm1'
 
-/** What all of them see. */
+/** The cluster state that all test nodes see. */
 export class Stage {
   epoch = 5
   trusted = true
@@ -43,11 +46,11 @@ export class Stage {
 
 export class DataNode implements CopySight {
   readonly copied: string[] = []
-  /** By which records rows were handed to it. */
+  /** The epoch of each handoff that this node received. */
   readonly handedBy: number[] = []
-  /** It refuses rows that are handed over by an older record. */
+  /** Handoffs from an earlier epoch are rejected. */
   knows = 0
-  /** As agents that know only the older way to hand rows over. */
+  /** Simulates an agent that supports only the older handoff RPC. */
   isReleased = false
   readonly sockets = new Set<Socket>()
   readonly versions: VersionedStore
@@ -56,9 +59,8 @@ export class DataNode implements CopySight {
   readonly storage: Storage
   readonly journal: CopyJournal
   readonly name: string
-  /** Is told 1 when it begins to answer a stream, and -1 at its end. */
+  /** Called with 1 when the node starts serving a stream and with -1 when it finishes. */
   onStream: (change: number) => Promise<void> = () => Promise.resolve()
-  /** Whether its disk has lost rows. */
   hasLost = false
   private readonly stage: Stage
   private readonly server: Server
@@ -174,7 +176,7 @@ export class DataNode implements CopySight {
     }
   }
 
-  /** Breaks every connection to it. */
+  /** Destroys all inbound connections. */
   cut(): void {
     for (const socket of this.sockets) socket.destroy()
     this.sockets.clear()
@@ -198,7 +200,7 @@ export class DataNode implements CopySight {
   }
 }
 
-/** A log that forgets: an array. */
+/** An in-memory write-ahead log. */
 export class MemoryWal implements Wal {
   first = 0
   private readonly records: Uint8Array[] = []
@@ -232,7 +234,7 @@ export class MemoryWal implements Wal {
 
 const HOST = '00000000-0000-0000-0000-00000000000a'
 
-/** A row whose stamp is its millisecond alone. */
+/** Creates a row with the timestamp `millis`. A null value creates a tombstone. */
 export function row(key: string, millis: number, value: string | null, keyspace = 'shop'): Entry {
   const stamp = { millis, counter: 0, hostId: HOST }
   const bytes = value === null ? null : Buffer.from(value)
@@ -249,5 +251,5 @@ export function hex(bytes: Uint8Array): string {
 }
 
 export function the<T>(value: T | undefined): T {
-  return known(value, 'the')
+  return known(value, 'a defined value')
 }

@@ -1,4 +1,6 @@
-/** A store that refuses rows says why, to whoever looks: also while nobody writes. */
+/**
+ * Tests how a full or hung disk is reported, even without writes, and how disk space is reclaimed.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -46,7 +48,7 @@ function listener() {
   return { told, log, findings, health }
 }
 
-test('too little room is told before anybody writes, once, and taken back when it is over', async () => {
+test('low disk space is reported once, before any write, and clears when space is freed', async () => {
   const { told, log, findings, health } = listener()
   let free = 1000
   const room = { reserve: 1e6, free: () => Promise.resolve(free) }
@@ -70,7 +72,7 @@ test('too little room is told before anybody writes, once, and taken back when i
 })
 
 test.each(['LevelDB', 'an engine'])(
-  '%s below its reserve deletes a dropped keyspace, and goes on refusing rows',
+  '%s below its disk reserve still deletes a dropped keyspace but rejects new rows',
   async (kind) => {
     const { told, findings, health } = listener()
     const MIB = 1024 * 1024
@@ -100,11 +102,11 @@ test.each(['LevelDB', 'an engine'])(
   },
 )
 
-test('the room of rows that the cleaner deletes goes back to the disk', async () => {
+test('cleanup returns the space of deleted rows to the disk', async () => {
   const storage = await LevelStorage.open(directory, { reserve: 0 })
   const stage = new Stage()
   const { cleaner } = await stage.add('a', storage)
-  // LevelDB cannot compress these.
+  // Random bytes, so that LevelDB cannot compress them.
   await storage.write(rows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
   cleaner.begin({ kind: 'ring.drop', epoch: stage.epoch, spares: [], keyspaces: [] })
   await until(() => cleaner.cleaned === stage.epoch, 'cleaned')
@@ -113,23 +115,23 @@ test('the room of rows that the cleaner deletes goes back to the disk', async ()
   await storage.close()
 })
 
-test('also where a scan still sees them: once that has ended', async () => {
+test('space held by an open scan is reclaimed after the scan ends', async () => {
   const storage = await LevelStorage.open(directory, { reserve: 0 })
   await storage.write(rows(10).map(({ key }) => ({ key, value: randomBytes(100_000) })))
-  // From LevelDB's memory into its files.
+  // Flushes the memtable to table files.
   await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
   const scan = storage.scan(ALL_ROWS)[Symbol.asyncIterator]()
   await scan.next()
   await storage.drop(ALL_ROWS)
   await storage.compact(ALL_ROWS.from, Uint8Array.of(255))
   await scan.return?.()
-  // It comes after the one before, and covers no row.
+  // An empty compaction, only to wait for the previous one.
   await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
   expect(await storage.size()).toBeLessThan(100_000)
   await storage.close()
 })
 
-test('deletions that have used up the room are compacted, however few they are', async () => {
+test('cleanup compacts early if its deletions fill the disk', async () => {
   const storage = new MemoryStorage()
   const stage = new Stage()
   const compacted = deferred<Uint8Array>()
@@ -148,7 +150,7 @@ test('deletions that have used up the room are compacted, however few they are',
   await stage.end()
 })
 
-test('a disk on which no write returns is told of, until one does', async () => {
+test('a hung disk is reported until a write completes', async () => {
   const { told, findings, health } = listener()
   const file = await LevelFile.open(directory, { reserve: 0, patience: 5, heard: health.hear })
   health.begin(findings, () => file.probe())
@@ -164,7 +166,7 @@ test('a disk on which no write returns is told of, until one does', async () => 
   await file.close()
 })
 
-test('a process without descriptors is told to raise their limit', () => {
+test('running out of file descriptors is reported with advice to raise the limit', () => {
   const { told, findings, health } = listener()
   health.begin(findings, () => Promise.resolve())
   health.end()
@@ -173,7 +175,7 @@ test('a process without descriptors is told to raise their limit', () => {
   expect(told[0]?.next).toContain(DISK_FAULTS['open-file-limit'].remedy)
 })
 
-test('client, doctor, log and metrics name the full disk', async () => {
+test('a full disk is reported by the CLI, the doctor, the log and the metrics', async () => {
   const log: string[] = []
   const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: directory, name: 'n1' }
   const agent = await runAgent(

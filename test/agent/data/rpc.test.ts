@@ -1,4 +1,7 @@
-/** The embedded transport: its contract over loopback, what strangers meet, and what junk does. */
+/**
+ * Tests the TCP RPC transport over loopback: its contract, handshakes, connection limits and
+ * malformed input.
+ */
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { once } from 'node:events'
@@ -20,7 +23,6 @@ import { rpcContract, type RpcPair } from '../../../src/rows/contract/rpc-contra
 import { RpcError, type Service } from '../../../src/base/rpc.js'
 import { until } from '../../until.js'
 
-/** Undone after each test. */
 const undo: (() => unknown)[] = []
 
 afterEach(async () => {
@@ -83,7 +85,7 @@ describe('framed TCP', () => {
 test.each([
   [{ ...known, cluster: 'red' }, /blue.*red/],
   [{ ...known, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
-])('another cluster is refused by name: %j', async (introduction, why) => {
+])('a peer from another cluster is rejected with both names: %j', async (introduction, why) => {
   const ours = await end({ ...known, clusterId: 'a'.repeat(64) })
   const theirs = await end(introduction)
   const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
@@ -95,15 +97,15 @@ test.each([
 })
 
 test.each([
-  ['another greeting', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
-  ['a frame that is none', Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)])],
-  ['a frame before the introduction', Buffer.concat([MAGIC, ...framed('ask', 1)])],
-  ['an introduction that is none', Buffer.concat([MAGIC, ...framed('hello', 0)])],
+  ['a wrong magic number', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
+  ['an invalid frame', Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)])],
+  ['a frame before the handshake', Buffer.concat([MAGIC, ...framed('ask', 1)])],
+  ['an invalid handshake', Buffer.concat([MAGIC, ...framed('hello', 0)])],
   [
-    'a frame with a bit turned over',
+    'a corrupt frame',
     Buffer.concat([MAGIC, ...framed('hello', 0)]).fill(9, MAGIC.length + 8, MAGIC.length + 9),
   ],
-])('%s ends the connection and is counted', async (_, bytes) => {
+])('%s closes the connection and is counted as malformed', async (_, bytes) => {
   const { rpc, address } = await end()
   const socket = connect({ host: '127.0.0.1', port: Number(address.split(':')[1]) })
   socket.on('error', () => undefined)
@@ -126,7 +128,7 @@ function raw({ address }: End): Socket {
   return socket
 }
 
-test('a question of another lane waits for none of those that are answered slowly', async () => {
+test('slow requests in one lane do not block another lane', async () => {
   const { asker, answerer, there } = await pair()
   const slow = deferred<Uint8Array>()
   let begun = 0
@@ -151,7 +153,10 @@ test('a question of another lane waits for none of those that are answered slowl
   expect(begun).toBe(1000)
 })
 
-/** The answering end of a connection whose other side takes only so many pieces as `take` is told. */
+/**
+ * Creates a server connection over a fake socket. `hear` feeds it bytes, and `take` completes that
+ * many of its writes.
+ */
 function slowReader(service: Service) {
   const untaken: (() => void)[] = []
   const socket = new Duplex({
@@ -177,7 +182,7 @@ function slowReader(service: Service) {
   }
 }
 
-test('questions are begun in their order, however slowly their answers are taken', async () => {
+test('requests start in order even if the client reads responses slowly', async () => {
   const begun: number[] = []
   const answer = (_: string, body: Uint8Array): Promise<Uint8Array> => {
     begun.push(...body)
@@ -191,7 +196,7 @@ test('questions are begun in their order, however slowly their answers are taken
   for (const number of [1, 2]) ask(number)
   await turn()
   ask(3)
-  // An answer is a head and a body.
+  // Each response is two writes: header and body.
   await reader.take(2)
   await turn()
   ask(4)
@@ -199,7 +204,7 @@ test('questions are begun in their order, however slowly their answers are taken
   expect(begun).toEqual([1, 2, 3, 4])
 })
 
-test('a question that may wait longer outlives the deadline of another on its connection', async () => {
+test('the timeout of one request does not fail another on the same connection', async () => {
   const { asker, answerer, there } = await pair()
   const slow = deferred<Uint8Array>()
   answerer.serve({ ...echo, answer: () => slow.promise })
@@ -211,7 +216,7 @@ test('a question that may wait longer outlives the deadline of another on its co
   expect(await patient).toEqual(Buffer.of(7))
 })
 
-test('the system looks whether the host of a silent peer is still there', async () => {
+test('TCP keepalive is enabled after the handshake', async () => {
   const server = await end()
   server.rpc.serve(echo)
   const peer = raw(server)
@@ -222,7 +227,7 @@ test('the system looks whether the host of a silent peer is still there', async 
   expect(probed).toHaveBeenCalledWith(true, 30_000)
 })
 
-test('a connection goes on when the numbers of its questions are used up', async () => {
+test('a connection keeps working when its request IDs wrap around', async () => {
   const server = await end()
   server.rpc.serve(echo)
   const listener = { silent: () => undefined, ended: () => undefined }
@@ -232,7 +237,7 @@ test('a connection goes on when the numbers of its questions are used up', async
     expect(await client.ask('any', Buffer.of(byte), 20_000)).toEqual(Buffer.of(byte))
 })
 
-test('ten times as many as there is room for, who never introduce themselves, keep no peer out', async () => {
+test('connections that never complete the handshake do not lock out a peer', async () => {
   const server = await end(known, 4)
   server.rpc.serve(echo)
   const crowd = Array.from({ length: 40 }, () => raw(server))
@@ -244,7 +249,7 @@ test('ten times as many as there is room for, who never introduce themselves, ke
   expect(Buffer.from(answer).toString()).toBe('x')
 })
 
-test('where all connections are of peers, one more is told so at once', async () => {
+test('a peer beyond the connection limit is rejected immediately', async () => {
   const server = await end(known, 2)
   server.rpc.serve(echo)
   const ask = async (): Promise<unknown> => {
@@ -256,7 +261,7 @@ test('where all connections are of peers, one more is told so at once', async ()
   await expect(ask()).rejects.toMatchObject({ trouble: 'refused', message: why })
 })
 
-test('an introduction asks for no more room than it needs', async () => {
+test('an oversized handshake frame closes the connection', async () => {
   const server = await end()
   const stranger = raw(server)
   const claim = Buffer.alloc(HEADER)
@@ -273,7 +278,7 @@ const anyFrame = fc.record({
   body: fc.uint8Array({ maxLength: 200 }),
 })
 
-test('frames come out of any cuts as they went in, and never when a bit was turned over', () => {
+test('frames decode correctly under any chunking, and a flipped bit is always detected', () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 })
   fc.assert(
     fc.property(fc.array(anyFrame, { maxLength: 6 }), cuts, fc.nat(), (frames, sizes, flip) => {

@@ -1,4 +1,7 @@
-/** Copies arrive at any rate, also from a source that gives way to its clients. */
+/**
+ * Tests that streaming completes from a heavily throttled source, and that deleted rows do not
+ * return when two sources are merged.
+ */
 import { expect, test } from '@jest/globals'
 import { resumed } from '../../../src/base/resumed.js'
 import { CREDIT_BYTES, RpcError, type Piece, type Rpc } from '../../../src/base/rpc.js'
@@ -19,7 +22,10 @@ import { MemoryWal, MOVE, row, rows, the } from './rig.js'
 const MIB = 1024 * 1024
 const HOUR = 3_600_000
 
-/** As `TcpRpc`: the source sends as far as there is credit, and the asker gives up after a silence. */
+/**
+ * Models `TcpRpc` in virtual time: the source sends while it has credit, and the receiver times out
+ * if nothing arrives.
+ */
 async function* streamed(
   time: VirtualTime,
   pieces: AsyncIterable<Piece>,
@@ -87,7 +93,10 @@ function sightOf(self: string): CopySight {
   }
 }
 
-/** Four ranges of 8 MB in all, at 1 MiB a second, from a source that is woken late and therefore slows down to a sixteenth. */
+/**
+ * Streams 8 MB (by default in four ranges) from a source whose 1 MiB/s limit drops to 1/16 because
+ * its event loop lags.
+ */
 async function copied(isReleased: boolean, ends = [-2n, -1n, 0n, 1n, -2n]) {
   const time = new VirtualTime()
   const [theirs, ours] = [new MemoryStorage(), new MemoryStorage()]
@@ -132,7 +141,7 @@ async function copied(isReleased: boolean, ends = [-2n, -1n, 0n, 1n, -2n]) {
   }))
   mover.begin({ move: MOVE, epoch: 5, tasks })
   let received = 0
-  /** The bytes that had come when it first said that three quarters are here. */
+  /** The bytes received when the progress first reported 75 %. */
   let atMost = 0
   const isDone = await time.until(() => {
     received = mover.progress()[0]?.bytes ?? received
@@ -143,26 +152,28 @@ async function copied(isReleased: boolean, ends = [-2n, -1n, 0n, 1n, -2n]) {
   return { isDone, minutes: time.now / 60_000, received: received / MIB, part: atMost / received }
 }
 
-test('a source that waits for its pace is waited for', async () => {
+test('streaming from a throttled source does not time out', async () => {
   const { isDone, minutes, received } = await copied(false)
   expect(isDone).toBe(true)
-  // All rows are read twice, once to compare them.
+  // The source reads all rows twice, once for the digest.
   expect(minutes).toBeLessThan(6)
   expect(received).toBeLessThan(9)
 })
 
-test('from a source of a released build, which says nothing meanwhile, the copy goes on where it was', async () => {
+test('streaming from a released build without keepalives resumes after timeouts', async () => {
   const { isDone, received } = await copied(true)
   expect(isDone).toBe(true)
   expect(received).toBeLessThan(16)
 })
 
-test('a range that goes around the end of the ring says how much of it is here', async () => {
+test('progress is accurate for a range that wraps around the ring', async () => {
   const { part } = await copied(false, [0n, -1n])
   expect(part).toBeCloseTo(0.75, 1)
 })
 
-/** A range is copied from a replica that knows a row as deleted, and from a disk that still has it. */
+/**
+ * Sets up two sources: one has purged the tombstone of a row, and a stale disk still has the row.
+ */
 async function twoSources(others: readonly string[]) {
   const time = new VirtualTime()
   const deleted = row('deleted', 5, 'on a disk of an earlier day')
@@ -200,7 +211,7 @@ async function twoSources(others: readonly string[]) {
   return { deleted, whole, storage, wal, isCopied }
 }
 
-test('a node that is killed between two sources takes no deleted row from the second', async () => {
+test('a node killed between two sources does not resurrect a deleted row from the second', async () => {
   const { deleted, storage, wal, isCopied } = await twoSources(['whole', 'old'])
   const last = await CopyJournal.open(wal)
   const note = last.note.bind(last)
@@ -210,7 +221,7 @@ test('a node that is killed between two sources takes no deleted row from the se
   expect(await storage.get(deleted.key)).toBeUndefined()
 })
 
-test('a token that the second source was shown for a deleted row does not keep that row', async () => {
+test('a fencing token on the second source does not resurrect a deleted row', async () => {
   const { deleted, whole, storage, wal, isCopied } = await twoSources(['old', 'whole'])
   const stamp = known(stampIn(deleted.value), 'a stamp')
   const alone = await whole.versions.bid(deleted.key, { lock: 'till', token: 7, stamp })

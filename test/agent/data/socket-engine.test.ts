@@ -1,4 +1,7 @@
-/** An engine at a Unix socket: what is said on it byte by byte, and what comes of one that dies or talks junk. */
+/**
+ * Tests the storage engine protocol over a Unix socket: wire format, engine crashes and malformed
+ * responses.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -11,9 +14,8 @@ import { coming, until } from '../../until.js'
 
 let directory = ''
 let server: Server
-/** Bounded by what one test asks. */
 let asked: string[] = []
-/** What the engine does with the next message. */
+/** The fake engine's handler for the next message. */
 let answer: (socket: Socket) => void
 
 const path = (): string => join(directory, 'engine.sock')
@@ -38,7 +40,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-test('the bytes are those of the documentation', async () => {
+test('the wire format matches the documentation', async () => {
   const engine = await SocketEngine.open(path())
   answer = (socket) => socket.write(Buffer.from('0000000b000000026f6b0000000131', 'hex'))
   expect(await engine.get(Buffer.from('a'))).toEqual(Buffer.from('1'))
@@ -63,7 +65,7 @@ test('closing does not wait for an engine that hangs', async () => {
   for (const socket of accepted) socket.destroy()
 })
 
-test('a write may have more changes than a call has arguments', async () => {
+test('a write of 90,000 changes does not exceed the argument limit', async () => {
   const engine = await SocketEngine.open(path())
   answer = (socket) => {
     answer = () => undefined
@@ -74,7 +76,7 @@ test('a write may have more changes than a call has arguments', async () => {
   await engine.close()
 })
 
-test('whoever waits when it dies is told, and the next call finds it again', async () => {
+test('pending calls fail when the engine dies, and the next call reconnects', async () => {
   const engine = await SocketEngine.open(path())
   const write = (): Promise<void> => engine.write([{ key: Buffer.from('a'), value: null }])
   answer = (socket) => socket.destroy()
@@ -91,14 +93,14 @@ test('whoever waits when it dies is told, and the next call finds it again', asy
 })
 
 test.each([
-  ['too much', Buffer.from('ffffffff', 'hex'), `exceeds ${2 * MESSAGE_BYTES} bytes`],
+  ['too many bytes', Buffer.from('ffffffff', 'hex'), `exceeds ${2 * MESSAGE_BYTES} bytes`],
   ['no fields', Buffer.from('0000000400000009', 'hex'), 'malformed'],
   [
     'an entry without a value',
     messageBytes([Buffer.from('ok'), Buffer.from('a')]),
     'without a key or value',
   ],
-])('%s is named', async (_, junk, said) => {
+])('a response with %s is rejected with the reason', async (_, junk, said) => {
   const engine = await SocketEngine.open(path())
   answer = (socket) => socket.write(junk)
   const scan = engine.scan({ from: Buffer.from('a'), to: null })[Symbol.asyncIterator]()
@@ -106,7 +108,7 @@ test.each([
   await engine.close()
 })
 
-test('fields come back as they went, and one that is not there is no error at once', async () => {
+test('fields round-trip, and opening a missing socket fails with ENOENT', async () => {
   const fields = [Buffer.from('a'), null, Buffer.alloc(0)]
   expect(fieldsIn(messageBytes(fields).subarray(4))).toEqual(fields)
   await expect(SocketEngine.open(join(directory, 'none'), 0)).rejects.toThrow('ENOENT')

@@ -1,4 +1,4 @@
-/** A store that fails while a copy waits for its source: an outcome of the copy, never a crash. */
+/** Tests streaming one key span: write failures, purged rows, throttling and cancellation. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ROWS } from '../../../src/rows/copying/copy-answers.js'
@@ -24,7 +24,7 @@ class Full extends MemoryStorage {
   }
 }
 
-/** A source that gives one batch and is then silent for some turns of the event loop. */
+/** A source that sends one batch and then stays idle for some event-loop ticks. */
 const source: Rpc = {
   serve: () => undefined,
   ask: () => Promise.reject(new Error('nothing is asked')),
@@ -36,7 +36,7 @@ const source: Rpc = {
   },
 }
 
-test('a write that is refused while the source is silent is told once it is done', async () => {
+test('a write that fails while the source is idle fails the stream without an unhandled rejection', async () => {
   const unheard: unknown[] = []
   const hear = (error: unknown): unknown => unheard.push(error)
   process.on('unhandledRejection', hear)
@@ -54,7 +54,7 @@ test('a write that is refused while the source is silent is told once it is done
   process.off('unhandledRejection', hear)
 })
 
-test('what the source knows to be deleted goes here too, where it lies from an earlier time', async () => {
+test("old local rows below the source's purge watermark are deleted", async () => {
   const [kept, written] = [row('kept', 5, 'as there'), row('written', 20, 'meanwhile')]
   const deleted = Array.from({ length: 9 }, (_, i) => row(`deleted ${i}`, 5, 'long ago'))
   const digester = new Digester()
@@ -87,11 +87,11 @@ test('what the source knows to be deleted goes here too, where it lies from an e
   expect(await versions.holds([kept])).toBe(true)
   expect((await storage.digest(ALL_ROWS)).entries).toBe(3)
   expect(await storage.get(written.key)).toEqual(written.value)
-  // A lower token of the lock is refused for good.
+  // The row's fence stays, so lower fencing tokens are still rejected.
   expect(await storage.get(guarded.key)).toEqual(withBid(null, bid))
 })
 
-test('rows that are fetched again are paced like those of the first pass', async () => {
+test('rows that are fetched again are throttled too', async () => {
   const large = row('large', 5, 'x'.repeat(10_000))
   const bytes = packed([large])
   const changing: Rpc = {
@@ -117,11 +117,11 @@ test('rows that are fetched again are paced like those of the first pass', async
   }
   const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
   await copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
-  // The bytes of the second pass wait until those of the first have had their time.
+  // The second pass waits until the limiter has charged for the first.
   expect(now).toBeGreaterThanOrEqual(bytes.length)
 })
 
-test('rows that waited for their pace while the movement was cancelled are not stored', async () => {
+test('throttled rows are not stored if the move is cancelled while they wait', async () => {
   let isWanted = true
   const sleep = (): Promise<void> => {
     isWanted = false

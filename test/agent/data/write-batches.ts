@@ -1,4 +1,7 @@
-/** What a process does until it is killed or finds no room: says each batch that is on the disk. */
+/**
+ * A child process that writes batches and prints the number of each durable one, until it is killed
+ * or the disk has been full three times.
+ */
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { batchesForever } from '../../../src/rows/contract/engine-contract.js'
 import { StorageError } from '../../../src/rows/storage.js'

@@ -1,10 +1,13 @@
-/** Zeros in the log of a LevelDB, and what is left of its entries. */
+/** Helpers for corrupting a LevelDB log and reading the entries that remain. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { known } from '../../../src/base/assert.js'
 import type { Entry, Span, Storage } from '../../../src/rows/storage.js'
 
-/** Overwrites one sector of the log of a store with zeros. @param at its place, given the length of the log */
+/**
+ * Overwrites one 512-byte sector of the store's log with zeros.
+ * @param at returns the offset, given the length of the log
+ */
 export function zero(directory: string, at: (length: number) => number): void {
   const name = readdirSync(directory).find((each) => /^\d+\.log$/.test(each))
   const path = join(directory, known(name, 'a log'))

@@ -1,6 +1,6 @@
 /**
- * A data directory in every bad state: each is one coded error, and nothing in the directory
- * changes.
+ * Tests opening a data directory in bad states: each gives a specific error code and changes no
+ * data.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { createHash } from 'node:crypto'
@@ -34,7 +34,10 @@ beforeEach(async () => {
 
 afterEach(() => rm(base, { recursive: true, force: true }))
 
-/** One life of an agent: opens, stores a generation and a few more entries, closes. */
+/**
+ * Simulates one run of an agent: opens the directory, stores a generation and some entries, and
+ * closes it.
+ */
 async function live(generation: number, entries = 0): Promise<void> {
   const opened = await openDataDirectory(directory, 'blue')
   const store = new Store(opened.database, () => undefined)
@@ -47,8 +50,8 @@ async function live(generation: number, entries = 0): Promise<void> {
 }
 
 /**
- * @param untouched found out before LevelDB was opened, which rearranges its files but keeps every
- * entry
+ * @param untouched also checks that no data file changed. Only valid for errors found before
+ *   LevelDB opens, because opening rearranges its files.
  */
 async function failure(cluster = 'blue', untouched = false): Promise<OperatorError> {
   const before = untouched ? await fingerprint() : {}
@@ -65,7 +68,7 @@ async function failure(cluster = 'blue', untouched = false): Promise<OperatorErr
   throw new Error('the directory opened')
 }
 
-/** Hashes of the files that hold data; LevelDB's own log of its doings, LOG, is no data. */
+/** Hashes the table and log files. LevelDB's diagnostic LOG file is excluded. */
 async function fingerprint(): Promise<Record<string, string>> {
   const names = await readdir(join(directory, 'state')).catch(() => [])
   const files = names.filter((name) => /\.(ldb|log)$/.test(name))
@@ -87,7 +90,7 @@ async function flip(path: string, offset: number): Promise<void> {
   await writeFile(path, bytes)
 }
 
-test('what was stored is restored', async () => {
+test('the host ID and generation are restored', async () => {
   await live(41)
   await live(42)
   const { restored, database } = await openDataDirectory(directory, 'blue')
@@ -95,14 +98,14 @@ test('what was stored is restored', async () => {
   expect(restored).toMatchObject({ hostId: HOST, generation: 42 })
 })
 
-test('the directory of another cluster is refused, both named', async () => {
+test('the directory of another cluster is rejected with both cluster names', async () => {
   await live(1)
   const error = await failure('green', true)
   expect(error.code).toBe('data.foreign')
   expect(error.message).toMatch(/blue.*green/)
 })
 
-test('a directory in use is refused, and the process that holds it is named', async () => {
+test('a directory in use is rejected with the PID of its holder', async () => {
   const { database } = await openDataDirectory(directory, 'blue')
   const error = await failure()
   await database.close()
@@ -110,7 +113,7 @@ test('a directory in use is refused, and the process that holds it is named', as
   expect(error.message).toContain(`process ${process.pid}`)
 })
 
-test('another cluster is refused also where only the database says so', async () => {
+test('the directory of another cluster is rejected even without the node manifest', async () => {
   await live(1)
   await rm(join(directory, 'witness.json'))
   expect((await failure('green')).code).toBe('data.foreign')
@@ -119,7 +122,7 @@ test('another cluster is refused also where only the database says so', async ()
   expect(restored).toMatchObject({ hostId: HOST, generation: 1 })
 })
 
-test('a file in the place of the directory is said so', async () => {
+test('a file at the path of the directory gives data.unwritable', async () => {
   await writeFile(directory, 'in the way')
   expect((await failure()).code).toBe('data.unwritable')
   expect(await readFile(directory, 'utf8')).toBe('in the way')
@@ -130,12 +133,12 @@ test.each([
   ['EMFILE', DISK_FAULTS['open-file-limit'].remedy],
   ['EACCES', /`sudo chown -R \S+ \/tmp`/],
   ['EROFS', DISK_FAULTS['read-only'].remedy],
-])('what to do about a directory that cannot be used for %s', (code, next) => {
+])('the error %s comes with matching advice', (code, next) => {
   const cause = Object.assign(new Error('it failed'), { code })
   expect(cureFor(new Error('the store cannot be used', { cause }), '/tmp')).toMatch(next)
 })
 
-test('data of a newer program is refused', async () => {
+test('a directory with a newer format is rejected', async () => {
   const newer = new Writer(8)
   newer.varint(99)
   const opened = await openDataDirectory(directory, 'blue')
@@ -145,7 +148,7 @@ test('data of a newer program is refused', async () => {
   expect((await failure()).code).toBe('data.newer')
 })
 
-test('a ring that uses more than this program understands is refused', async () => {
+test('a ring at an unsupported feature level is rejected', async () => {
   await live(1)
   const { record } = firstRecord([newcomer('n1')], 0)
   const sealed = known(encodeRecord({ ...record, features: FEATURES + 1 }), 'a record that fits')
@@ -163,14 +166,14 @@ test.each([
   ['a flipped bit in the log', /\.log$/, 20],
   ['a flipped bit in a record header', /\.log$/, 2],
   ['a flipped bit in the manifest', /^MANIFEST/, 10],
-])('%s is damage', async (_what, file, offset) => {
+])('%s is reported as corruption', async (_what, file, offset) => {
   await live(1, 40)
   await flip(await stateFile(file), offset)
   expect((await failure('blue', true)).code).toBe('data.damaged')
 })
 
 test.each([0, 1])(
-  'a record that claims to reach beyond its log is damage, with %i after it',
+  'a record length beyond the end of the log is corruption, with %i records after it',
   async (more) => {
     await live(1)
     const opened = await openDataDirectory(directory, 'blue')
@@ -185,7 +188,7 @@ test.each([0, 1])(
   },
 )
 
-test('a flipped bit anywhere in a table is damage, or harms nothing', async () => {
+test('a flipped bit in a table file is either reported as corruption or harmless', async () => {
   await live(1, 300)
   await live(2)
   const table = await stateFile(/\.ldb$/)
@@ -202,19 +205,22 @@ test.each([
   ['log', /\.log$/],
   ['CURRENT', /^CURRENT$/],
   ['manifest', /^MANIFEST/],
-])('a %s cut back to nothing is damage', async (_what, file) => {
+])('an empty %s file is reported as corruption', async (_what, file) => {
   await live(1)
   await truncate(await stateFile(file), 0)
   expect((await failure()).code).toBe('data.damaged')
 })
 
-test.each([/^CURRENT$/, /^MANIFEST/, /\.log$/])('a lost %s is damage', async (file) => {
-  await live(1)
-  await rm(await stateFile(file))
-  expect((await failure()).code).toBe('data.damaged')
-})
+test.each([/^CURRENT$/, /^MANIFEST/, /\.log$/])(
+  'a missing file %s is reported as corruption',
+  async (file) => {
+    await live(1)
+    await rm(await stateFile(file))
+    expect((await failure()).code).toBe('data.damaged')
+  },
+)
 
-test('a table cut in half is damage', async () => {
+test('a truncated table file is reported as corruption', async () => {
   await live(1, 300)
   await live(2)
   const table = await stateFile(/\.ldb$/)
@@ -222,7 +228,7 @@ test('a table cut in half is damage', async () => {
   expect((await failure()).code).toBe('data.damaged')
 })
 
-test('a log cut short within its last record opens with what was whole before', async () => {
+test('a log truncated in its last record opens with the earlier records', async () => {
   await live(1)
   const backup = join(base, 'backup')
   await cp(directory, backup, { recursive: true })
@@ -237,7 +243,7 @@ test('a log cut short within its last record opens with what was whole before', 
   expect(again.restored).toMatchObject({ hostId: HOST, generation: 1 })
 })
 
-test('an older copy put back in place of the database is noticed', async () => {
+test('a database restored from an older backup is detected', async () => {
   await live(1)
   const backup = join(base, 'backup')
   await cp(join(directory, 'state'), backup, { recursive: true })
@@ -251,11 +257,11 @@ test('an older copy put back in place of the database is noticed', async () => {
   })
 })
 
-test('the checksum of LevelDB is that of the published vector', () => {
+test('crc32c matches the published test vector', () => {
   expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283)
 })
 
-test('a log is whole up to any point at which a crash may have cut it', async () => {
+test('a log truncated at any position is still valid', async () => {
   await live(1, 100)
   const log = await readFile(await stateFile(/\.log$/))
   expect(log.length).toBeGreaterThan(40_000)

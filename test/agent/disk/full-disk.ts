@@ -1,6 +1,6 @@
 /**
- * What a process does whose disk is full for a moment: no file of its own may grow beyond a size,
- * which needs no root. It says which writes were taken, and holds its store until its input ends.
+ * A child process that simulates a briefly full disk with a file size limit, which needs no root.
+ * It prints the keys that were stored, then keeps the database open until stdin ends.
  */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'

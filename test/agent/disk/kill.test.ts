@@ -1,7 +1,4 @@
-/**
- * kill -9 while a process writes its data directory: whatever moment it hits, the directory opens
- * and has it all.
- */
+/** Tests crash safety of the data directory with kill -9 during writes. */
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +13,10 @@ import type { writeForever } from './write-forever.js'
 const HOST = '01234567-89ab-4cde-8f01-23456789abcd'
 const program = await bundled('test/agent/disk/write-forever.ts')
 
-/** Kills it once it has said so many generations, and gives the last that it said was stored. */
+/**
+ * Kills the writer after it has printed `count` generations, and returns the last one that it
+ * reported as stored.
+ */
 async function writeAndDie(directory: string, count: number): Promise<number> {
   const given: Parameters<typeof writeForever> = [directory, HOST]
   const call = `await writeForever(...${JSON.stringify(given)})`
@@ -36,7 +36,7 @@ async function writeAndDie(directory: string, count: number): Promise<number> {
   return Number(said.split('\n').at(-2))
 }
 
-test('a directory opens after kill -9 at any moment, with all that was promised', async () => {
+test('a data directory opens after kill -9 with all acknowledged writes', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-kill-'))
   try {
     for (const count of [1, 2, 8, 25, 60, 140]) {

@@ -1,4 +1,4 @@
-/** Nobody but its own user reads what an agent keeps, that of earlier starts included. */
+/** Tests that only the agent's user can read its files, including those from earlier runs. */
 import { expect, test } from '@jest/globals'
 import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { RecordingFiles } from '../../../src/agent/recording/files.js'
 import { MAGIC } from '../../../src/agent/recording/segment.js'
 import { tornState, writeTornState } from './torn-state.js'
 
-/** Every file and directory below, with its mode where it is not private. */
+/** Lists the files and directories under `directory` whose mode is not 600 or 700. */
 function openIn(directory: string): string[] {
   const names = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
   return names.flatMap((name) => {
@@ -19,9 +19,9 @@ function openIn(directory: string): string[] {
   })
 }
 
-test('data directories and recordings of released builds are closed to others at the next start', async () => {
+test('data directories and recordings of released builds are made private at the next start', async () => {
   const base = mkdtempSync(join(tmpdir(), 'murmur-private-'))
-  // As `murmur agent` sets it for its process.
+  // The umask of released builds. `murmur agent` now uses 077.
   const former = process.umask(0o022)
   try {
     const data = join(base, 'data')
@@ -48,23 +48,27 @@ test.each([
   ['2770', []],
   ['770', []],
   ['755', ['theirs']],
-])('a folder of mode %s with the files %j is shared, and stays as it is', async (mode, names) => {
-  const data = mkdtempSync(join(tmpdir(), 'murmur-private-'))
-  try {
-    for (const name of [...names, 'missed.json']) {
-      writeFileSync(join(data, name), '')
-      chmodSync(join(data, name), 0o644)
+])(
+  'a directory with mode %s and files %j counts as shared and keeps its mode',
+  async (mode, names) => {
+    const data = mkdtempSync(join(tmpdir(), 'murmur-private-'))
+    try {
+      for (const name of [...names, 'missed.json']) {
+        writeFileSync(join(data, name), '')
+        chmodSync(join(data, name), 0o644)
+      }
+      chmodSync(data, mode)
+      const modeOf = (name: string): string =>
+        (statSync(join(data, name)).mode & 0o7777).toString(8)
+      // The system may not let this user set all of these bits.
+      const before = modeOf('.')
+      const { database } = await openDataDirectory(data, 'blue')
+      await database.close()
+      expect(['.', 'missed.json'].map(modeOf)).toEqual([before, '600'])
+      expect(statSync(join(data, 'state')).mode & 0o777).toBe(0o700)
+      for (const name of names) expect(modeOf(name)).toBe('644')
+    } finally {
+      rmSync(data, { recursive: true })
     }
-    chmodSync(data, mode)
-    const modeOf = (name: string): string => (statSync(join(data, name)).mode & 0o7777).toString(8)
-    // A system may not let this user set all of these bits.
-    const before = modeOf('.')
-    const { database } = await openDataDirectory(data, 'blue')
-    await database.close()
-    expect(['.', 'missed.json'].map(modeOf)).toEqual([before, '600'])
-    expect(statSync(join(data, 'state')).mode & 0o777).toBe(0o700)
-    for (const name of names) expect(modeOf(name)).toBe('644')
-  } finally {
-    rmSync(data, { recursive: true })
-  }
-})
+  },
+)

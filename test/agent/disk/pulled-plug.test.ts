@@ -1,7 +1,7 @@
 /**
- * The plug is pulled: all agents die at once, and their disk forgets what was not synced. The disk is a file
- * system in a file. What the system has not written to it yet is not in a copy of that file, so the agents go on
- * from such a copy.
+ * Simulates a power failure: all agents are killed and the disk loses what was not synced. The disk
+ * is a loop-mounted image. A copy of the image lacks the unsynced data, so the agents restart from
+ * such a copy.
  */
 import { expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -13,12 +13,15 @@ import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.
 import { until } from '../../until.js'
 
 const NAMES = ['n1', 'n2', 'n3']
-/** Clients of each agent that write one row after the other. */
+/** Each client writes sequentially. */
 const CLIENTS = 2
 const folder = mkdtempSync(join(tmpdir(), 'murmur-plug-'))
 const [disk, copy] = [join(folder, 'disk'), join(folder, 'copy')]
 
-/** Only commits of the journal that somebody asks for: its own would be in the copy by chance. */
+/**
+ * The long commit interval leaves only explicit syncs. A periodic journal commit could persist
+ * unsynced data by chance.
+ */
 function mount(image: string, at: string): boolean {
   return spawnSync('mount', ['-o', 'loop,commit=300', image, at]).status === 0
 }
@@ -33,7 +36,7 @@ function canMount(): boolean {
 
 const plugged = canMount() ? test : test.skip
 
-plugged('what was acknowledged is there after all agents and their disk lost power', async () => {
+plugged('acknowledged writes survive a power failure on all agents', async () => {
   await buildCommand()
   const cluster = new LiveCluster()
   const forgotten = join(cluster.folder, 'forgotten')
@@ -51,7 +54,7 @@ plugged('what was acknowledged is there after all agents and their disk lost pow
     const acknowledged = new Map<string, string>()
     const write = async (client: string, name: string): Promise<void> => {
       for (let turn = 0; ; turn++) {
-        // Of each row there are several versions.
+        // Each row is written several times.
         const key = `${client}-${turn % 5}`
         const put = { method: 'PUT', body: String(turn) }
         const answer = await fetch(urlOf(name, key), put).catch(() => undefined)
@@ -65,19 +68,20 @@ plugged('what was acknowledged is there after all agents and their disk lost pow
     await until(() => acknowledged.size === NAMES.length * CLIENTS * 5, 'several versions of each row') // prettier-ignore
     await sleep(200)
     for (const name of NAMES) process.kill(cluster.pid(name), 'SIGKILL')
-    // Its name would be on the disk with the next row that an agent syncs: the journal is one for all.
+    // Wait for the agents to die first: any later fsync would commit the shared journal, and with
+    // it the file below.
     await Promise.all(clients)
     writeFileSync(forgotten, 'never synced')
     execFileSync('cp', ['--sparse=always', disk, copy])
     execFileSync('umount', ['--lazy', cluster.folder])
     expect(mount(copy, cluster.folder)).toBe(true)
-    // It has forgotten what was not synced.
+    // Confirms that unsynced data was really lost.
     expect(existsSync(forgotten)).toBe(false)
     await done('local', 'restart', ...NAMES)
     for (const [key, turn] of acknowledged) {
       const read = async (): Promise<Response> => fetch(urlOf('n1', key))
       await until(async () => (await read()).ok, `an answer for ${key}`)
-      // A write that was under way may have been done as well.
+      // A write that was in flight may also have been applied.
       const { value } = (await (await read()).json()) as { value: string }
       expect(Number(value)).toBeGreaterThanOrEqual(Number(turn))
     }

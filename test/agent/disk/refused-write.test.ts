@@ -1,6 +1,6 @@
 /**
- * Disks that refuse a write and take the next: what was acknowledged is there at the next start,
- * also where a released build wrote on behind half a record.
+ * Tests disks that fail one write and accept the next. Acknowledged data must survive a restart,
+ * even if a released build appended after a partial record.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
@@ -33,14 +33,14 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-/** Writes one entry, and says whether the disk took it. */
+/** Writes one entry and returns whether it was stored. */
 async function persist(store: Store, answers: boolean[], key: string, size = 10): Promise<boolean> {
   store.persist(1, key, Buffer.alloc(size, key))
   await store.flush()
   return answers.at(-1) ?? false
 }
 
-test('a state whose disk is full for a moment loses what was refused, and nothing else', async () => {
+test('the state database loses only the failed writes when the disk is briefly full', async () => {
   const given: Parameters<typeof writeOnFullDisk> = [join(directory, 'full')]
   const code = `import { writeOnFullDisk } from '${program}'
     await writeOnFullDisk(...${JSON.stringify(given)})`
@@ -57,7 +57,7 @@ test('a state whose disk is full for a moment loses what was refused, and nothin
   expect([...stored.keys()]).toEqual(['after', 'before', 'later'])
 })
 
-/** A torn log is left alone while another process has the state. */
+/** Checks that a torn log is not repaired while another process holds the database lock. */
 async function whileLocked(lock: string): Promise<void> {
   const torn = join(directory, 'torn')
   await writeTornState(torn)
@@ -69,7 +69,7 @@ async function whileLocked(lock: string): Promise<void> {
   expect((await readFile(join(torn, 'state/000003.log'))).equals(log)).toBe(true)
 }
 
-/** The next batch is on the disk all the same, as when the disk fails while it syncs. */
+/** Makes the next batch report failure although it reaches the disk. */
 function refuseOnce(): void {
   const begin = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
     LevelDatabase['batch']
@@ -86,7 +86,7 @@ function refuseOnce(): void {
   jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(refused as never)
 }
 
-test('a write that was refused and is on the disk all the same does no harm to a state', async () => {
+test('the state database stays valid if a write that reported failure reached the disk', async () => {
   const { database } = await StateDatabase.open(directory)
   const answers: boolean[] = []
   const store = new Store(database, (_, ok) => answers.push(ok))
@@ -99,7 +99,7 @@ test('a write that was refused and is on the disk all the same does no harm to a
   expect(stored.has('after')).toBe(true)
 })
 
-test('nor to a log: what was refused is not in it, what follows is', async () => {
+test('the write-ahead log drops a failed append and keeps later ones', async () => {
   const wal = await LevelWal.open(directory)
   refuseOnce()
   await expect(wal.append([1, 2, 3].map((n) => Uint8Array.of(n)))).rejects.toThrow(/disk failed/)
@@ -112,7 +112,10 @@ test('nor to a log: what was refused is not in it, what follows is', async () =>
   expect(records).toEqual([[9]])
 })
 
-/** The next batch cannot be synced: LevelDB has it in its log, and shows it once it is opened again. */
+/**
+ * Makes the sync of the next batch fail. The batch is in LevelDB's log and appears when the
+ * database is reopened.
+ */
 function syncFailsOnce(why = 'Input/output error'): void {
   const begin = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
     LevelDatabase['batch']
@@ -131,7 +134,7 @@ function syncFailsOnce(why = 'Input/output error'): void {
   jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(unsynced as never)
 }
 
-test('a row whose sync failed is there at once or never, and does not come with a later write', async () => {
+test('a row whose sync failed is visible immediately or never', async () => {
   const storage = await LevelStorage.open(directory)
   const [refused, next] = [Buffer.from('refused'), Buffer.from('next')]
   syncFailsOnce()
@@ -145,7 +148,7 @@ test('a row whose sync failed is there at once or never, and does not come with 
   expect(keys).toEqual(found === undefined ? ['next'] : ['next', 'refused'])
 })
 
-test('rows can be read while the disk is too full for a store to be opened', async () => {
+test('rows stay readable while the disk is too full to reopen the store', async () => {
   let free = 1e9
   const storage = await LevelStorage.open(directory, { free: () => Promise.resolve(free) })
   const key = Buffer.from('key')
@@ -162,14 +165,15 @@ test('rows can be read while the disk is too full for a store to be opened', asy
   await storage.close()
 })
 
-test('a state that da68b56 wrote on behind half a record opens with all that it held', async () => {
+test('a state log that da68b56 continued after a partial record opens with all its data', async () => {
   await writeTornState(directory)
   const said: unknown[] = []
   const opened = await openDataDirectory(directory, tornState.cluster, (text) => said.push(text))
   await opened.database.close()
   expect(opened.restored?.hostId).toBe(tornState.hostId)
   expect(opened.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
-  // Of four wishes the disk refused two; the first came before, the last when there was room again.
+  // The disk rejected two of the four change requests. The last write, made when space was free
+  // again, contains all four.
   expect(opened.restoredRing.intents).toHaveLength(4)
   expect(said).toEqual([expect.stringContaining('state/000003.log')])
   const again = await openDataDirectory(directory, tornState.cluster, (text) => said.push(text))
@@ -177,7 +181,7 @@ test('a state that da68b56 wrote on behind half a record opens with all that it 
   expect(said).toHaveLength(1)
 })
 
-test('a record that was acknowledged and changed on the disk is never left out', async () => {
+test('a corrupt acknowledged record is reported, never skipped', async () => {
   const { database } = await StateDatabase.open(join(directory, 'state'))
   const store = new Store(database, () => undefined)
   for (const key of ['a', 'b', 'c', 'd']) await persist(store, [], key, 100)

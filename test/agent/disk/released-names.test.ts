@@ -1,4 +1,7 @@
-/** What released builds misread and stored goes on under that name. */
+/**
+ * Released builds parsed names such as `007` as numbers. Tests that existing nodes keep the names
+ * that were stored that way.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -20,7 +23,6 @@ afterEach(() => rm(dataDir, { recursive: true }))
 
 const BARE = { bind: '127.0.0.1:0', api: 'off' }
 
-/** With a file as it was written for the released build. */
 async function again(file: string): Promise<{ agent: Agent; said: string[] }> {
   const loaded = await loadConfiguration({
     flags: { ...BARE, dataDir, config: 'agent.yaml' },
@@ -35,8 +37,8 @@ async function again(file: string): Promise<{ agent: Agent; said: string[] }> {
   return { agent, said }
 }
 
-test('a data directory and a ring keep the names that they know', async () => {
-  // As da68b56 read `cluster: 007`, `rack: 1.10` and `dc: 1e3`.
+test('an existing node keeps its misparsed names and warns about each', async () => {
+  // These are the names that da68b56 derived from `cluster: 007`, `rack: 1.10` and `dc: 1e3`.
   const names = { cluster: '7', name: 'n1', dc: '1000', rack: '1.1', expect: 1 }
   const first = await runAgent(configurationOf({ ...BARE, ...names, dataDir }))
   await until(() => first.node.status(first.now()).epoch !== null)
@@ -57,7 +59,7 @@ test('a data directory and a ring keep the names that they know', async () => {
   }
 })
 
-test('a new node is called what was written', async () => {
+test('a new node uses the names exactly as written', async () => {
   const { agent, said } = await again('cluster: 007\nname: n1\nrack: 1.10\n')
   expect(agent.node.view(agent.now())).toMatchObject({
     cluster: '007',

@@ -1,4 +1,7 @@
-/** State that released agents stored: it opens, goes on in the same bytes, and keeps them welcome. */
+/**
+ * Tests that state stored by released agents opens and stays readable for them until the feature
+ * level rises.
+ */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -18,11 +21,11 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-test('a data directory of da68b56 opens, and its ring goes on in records that da68b56 reads', async () => {
+test('a data directory of da68b56 opens, and new ring records keep its format', async () => {
   const stored = join(process.cwd(), 'test/released/data-da68b56.tgz')
   execFileSync('tar', ['xzf', stored, '-C', directory])
   const data = join(directory, '.murmur/n3/data')
-  const { cluster } = known(await readWitness(data), 'a witness')
+  const { cluster } = known(await readWitness(data), 'a node manifest')
   const opened = await openDataDirectory(data, cluster)
   await opened.database.close()
   const held = known(opened.restoredRing.record ?? undefined, 'a record')
@@ -32,7 +35,7 @@ test('a data directory of da68b56 opens, and its ring goes on in records that da
   expect([held.bytes[0], next.bytes[0]]).toEqual([3, 3])
 })
 
-test('an older program is kept out by the witness once the ring is at level 2, not before', async () => {
+test('the node manifest locks out older versions only from feature level 2', async () => {
   const witness = { cluster: 'blue', hostId: 'x', generation: 1, keepsRows: false }
   const formatAt = async (features: number): Promise<unknown> => {
     await writeWitness(directory, witness, features)

@@ -1,6 +1,6 @@
 /**
- * The store against a database that the test holds in its hand: batches, tickets in order,
- * failures, the sum.
+ * Tests the state store against a fake database: batching, order of acknowledgements, failures and
+ * the checksum.
  */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -9,7 +9,6 @@ import { BATCH_BYTES, Store, type StateEntry } from '../../../src/agent/disk/sto
 import { until } from '../../until.js'
 
 class FakeDatabase {
-  /** Batches given so far; bounded by the test. */
   readonly batches: (readonly StateEntry[])[] = []
   closed = false
   private settle: ((ok: boolean) => void) | undefined
@@ -26,7 +25,7 @@ class FakeDatabase {
     return Promise.resolve()
   }
 
-  /** Ends the batch that is being written. */
+  /** Completes the write in flight, with success or failure. */
   async finish(ok: boolean): Promise<void> {
     this.settle?.(ok)
     await turn()
@@ -46,7 +45,7 @@ function scene() {
 
 const bytes = new Uint8Array([1, 2, 3])
 
-test('what is persisted in one turn is one batch, answered in the order of tickets', async () => {
+test('writes in one tick form one batch and are acknowledged in order', async () => {
   const { database, answers, store } = scene()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', null)
@@ -61,7 +60,7 @@ test('what is persisted in one turn is one batch, answered in the order of ticke
   ])
 })
 
-test('what comes while a batch is written waits and goes out together', async () => {
+test('writes that arrive during a batch form the next batch', async () => {
   const { database, answers, store } = scene()
   store.persist(1, 'a', bytes)
   await turn()
@@ -77,7 +76,7 @@ test('what comes while a batch is written waits and goes out together', async ()
   expect(answers.map(([ticket]) => ticket)).toEqual([1, 2, 3])
 })
 
-test('many bytes of one turn go out as several batches, in order', async () => {
+test('large writes in one tick are split into several batches, in order', async () => {
   const { database, answers, store } = scene()
   const half = new Uint8Array(BATCH_BYTES / 2 - 1)
   const sizes = [half, half, half, new Uint8Array(2 * BATCH_BYTES), null, half]
@@ -91,7 +90,7 @@ test('many bytes of one turn go out as several batches, in order', async () => {
   expect(answers.map(([ticket, ok]) => [ticket, ok])).toEqual(sizes.map((_, i) => [i, true]))
 })
 
-test('a batch that fails is answered so, and the next one is written', async () => {
+test('a failed batch is reported, and the next batch is still written', async () => {
   const { database, answers, store } = scene()
   store.persist(1, 'a', bytes)
   await turn()
@@ -106,7 +105,7 @@ test('a batch that fails is answered so, and the next one is written', async () 
   expect(store.failures).toBe(1)
 })
 
-test('what a hanging disk cannot take is refused in its turn', async () => {
+test('a write that overflows the queue of a hung disk fails in order', async () => {
   const { database, answers, store } = scene()
   store.persist(1, 'a', bytes)
   await turn()
@@ -122,13 +121,13 @@ test('what a hanging disk cannot take is refused in its turn', async () => {
   ])
 })
 
-test('what was refused beside a batch that failed is written once it is given again', async () => {
+test('a write that overflowed during a failed batch can be retried', async () => {
   const { database, answers, store } = scene()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', new Uint8Array(16 * 1024 * 1024))
   await turn()
   await database.finish(false)
-  // The ring repeats a refused write under the same ticket.
+  // The ring retries a failed write with the same ticket.
   store.persist(2, 'b', bytes)
   await turn()
   expect(database.keys(1)).toEqual(['b'])
@@ -151,14 +150,14 @@ test('closing waits until everything is written', async () => {
   expect(database.closed).toBe(true)
 })
 
-test('the sum of a changed set is the sum of the set as it is now', () => {
+test('an incrementally updated checksum equals a freshly computed one', () => {
   const grown = Checksum.over(new Map([['a', bytes]]))
   grown.set('b', new Uint8Array([9]))
   grown.set('a', null)
   expect(grown.bytes()).toEqual(Checksum.over(new Map([['b', new Uint8Array([9])]])).bytes())
 })
 
-test('the sum notices a changed value, a lost entry and two values changed over', () => {
+test('the checksum detects a changed value, a lost entry and swapped values', () => {
   const whole = new Map([
     ['a', new Uint8Array([1])],
     ['b', new Uint8Array([2])],
@@ -181,7 +180,7 @@ test('the sum notices a changed value, a lost entry and two values changed over'
   }
 })
 
-test('a disk that does not answer is told of, and answers count once they come', async () => {
+test('a hung disk is reported once, and its late acknowledgement still counts', async () => {
   const database = new FakeDatabase()
   const answers: boolean[] = []
   let hung = 0
@@ -199,7 +198,7 @@ test('a disk that does not answer is told of, and answers count once they come',
   expect(hung).toBe(1)
 })
 
-test('an empty value has one sum, whatever memory it is a part of', () => {
+test('the checksum of an empty value does not depend on its backing buffer', () => {
   const sumOf = (bytes: Uint8Array) => Checksum.over(new Map([['a', bytes]])).bytes()
   expect(sumOf(new Uint8Array(new ArrayBuffer(0)))).toEqual(sumOf(new Uint8Array(4).subarray(4)))
 })

@@ -1,6 +1,6 @@
 /**
- * A data directory as the build da68b56 left it after its disk was full for a moment: half a record
- * in the log, whole ones behind it.
+ * A data directory written by build da68b56 on a briefly full disk: the log has a partial record
+ * followed by complete ones.
  */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

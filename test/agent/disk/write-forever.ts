@@ -1,4 +1,7 @@
-/** What a process does until it is killed: writes generations, says each one that is stored. */
+/**
+ * A child process that writes generations until it is killed, and prints each one once it is
+ * durable.
+ */
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { Store } from '../../../src/agent/disk/store.js'
 import { writeWitness } from '../../../src/agent/disk/witness.js'

@@ -1,3 +1,4 @@
+/** Tests the DNS responses for services and nodes. */
 import { expect, test } from '@jest/globals'
 import { decode, encode, type Question } from 'dns-packet'
 import { answerTo, LONGEST, SAFE_SIZE, type NamesHost } from '../../../src/agent/dns/answer.js'
@@ -56,20 +57,20 @@ function ask(name: string, type: Question['type'] = 'A', edns = false, size = SA
   return { ...said, data, code, bytes }
 }
 
-test('a service is its instances that are up, in any order, and no other', () => {
+test('a service name resolves to exactly its healthy instances', () => {
   expect([...ask('web.murmur.internal').data].sort()).toEqual(['10.0.0.1', '10.0.0.2'])
   expect(ask('blue.web.murmur.internal').data).toEqual(['10.0.0.1'])
   expect(ask('n1.node.murmur.internal').data).toEqual(['10.0.0.1'])
   expect(ask('six.murmur.internal', 'AAAA').data).toEqual(['fd00::5'])
 })
 
-test('the letters of a question come back as they were sent', () => {
+test('the response preserves the letter case of the query', () => {
   const { questions, answers } = ask('wEb.MurMur.internal')
   expect(questions).toMatchObject([{ name: 'wEb.MurMur.internal' }])
   expect(answers).toMatchObject([{ name: 'wEb.MurMur.internal' }, { name: 'wEb.MurMur.internal' }])
 })
 
-test('a name without a living instance is no unknown name', () => {
+test('a name without healthy instances gives an empty answer, not NXDOMAIN', () => {
   for (const name of ['dead', 'green.web', 'red.web', 'n2.node', 'six'])
     expect({ name, ...ask(`${name}.murmur.internal`) }).toMatchObject({
       ...{ name, code: 0, answers: [] },
@@ -81,7 +82,7 @@ test('a name without a living instance is no unknown name', () => {
   expect(ask('notmurmur.internal').code).toBe(5)
 })
 
-test('SRV has the ports, and names whose addresses stand beside them', () => {
+test('SRV answers have ports, and their targets are resolved in the additional section', () => {
   for (const name of ['_web._tcp', 'web']) {
     const { answers = [], additionals = [] } = ask(`${name}.murmur.internal`, 'SRV')
     expect(answers).toMatchObject([{ data: { port: 8080 } }, { data: { port: 8080 } }])
@@ -95,10 +96,10 @@ test('SRV has the ports, and names whose addresses stand beside them', () => {
   expect(ask(six?.type === 'SRV' ? six.data.target : '', 'AAAA').data).toEqual(['fd00::5'])
 })
 
-test('an answer that is too long says so, and is whole over TCP', () => {
+test('an oversized UDP answer is truncated, and complete over TCP', () => {
   const plain = ask('many.murmur.internal')
   expect(plain).toMatchObject({ flag_tc: true })
-  // Some resolvers do not ask again, and use these.
+  // Some resolvers do not retry over TCP, so the truncated answer must still be useful.
   expect(plain.data.length).toBeGreaterThan(10)
   expect(plain.bytes.length).toBeLessThanOrEqual(512)
   expect(ask('many.murmur.internal', 'A', true).bytes.length).toBeLessThanOrEqual(SAFE_SIZE)
@@ -108,7 +109,7 @@ test('an answer that is too long says so, and is whole over TCP', () => {
   expect(crowd.data.length).toBeGreaterThan(700)
 })
 
-test('a name above others exists, and names of nodes and tags may have dots', () => {
+test('parent names exist, and node names and tags may contain dots', () => {
   for (const name of ['node', 'addr', '_tcp', '2.dotted'])
     expect({ name, ...ask(`${name}.murmur.internal`) }).toMatchObject({
       name,
@@ -119,7 +120,7 @@ test('a name above others exists, and names of nodes and tags may have dots', ()
   expect(ask('n3.example.com.node.murmur.internal').data).toEqual(['10.0.0.3'])
 })
 
-test('a service at a named host is an alias, and what is no host is left out', () => {
+test('a service on a host name gives a CNAME, and an invalid host is omitted', () => {
   for (const type of ['A', 'AAAA'] as const)
     expect(ask('far.murmur.internal', type).answers).toMatchObject([
       { type: 'CNAME', data: 'db.example.com' },
@@ -129,7 +130,7 @@ test('a service at a named host is an alias, and what is no host is left out', (
     expect(ask('junk.murmur.internal', type).data).toEqual([])
 })
 
-test('no record is there twice, and a question for all types gets some', () => {
+test('duplicate records are removed, and an ANY query returns addresses', () => {
   expect(ask('twice.murmur.internal', 'SRV').data).toHaveLength(1)
   expect(ask('blue.web.murmur.internal', 'ANY' as 'A').data).toEqual(['10.0.0.1'])
 })
@@ -139,7 +140,7 @@ test('a host name may end with a dot', () => {
   expect(ask('rooted.murmur.internal', 'SRV').data).toMatchObject([{ target: 'db.example.com' }])
 })
 
-test('a service that is called node has tags too', () => {
+test('a service named "node" can be queried by tag, and node names take precedence', () => {
   const node = [instance('10.0.0.8', { name: 'node', tags: ['blue', 'n1'] })]
   const beside = { ...host, named: (name: string) => (name === 'node' ? node : []) }
   const answersFor = (label: string) => {

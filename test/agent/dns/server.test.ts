@@ -1,4 +1,4 @@
-/** The port for DNS, as clients of all kinds meet it. */
+/** Tests the DNS server over UDP and TCP. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { decode, encode } from 'dns-packet'
 import { createSocket } from 'node:dgram'
@@ -31,14 +31,14 @@ function question(name: string): Buffer {
   return encode({ type: 'query', id: 1, questions: [{ name, type: 'A' }] })
 }
 
-test('who has closed its side behind a question gets the answer, also if that has to wait', async () => {
+test('a TCP client that half-closes after its query gets the response, even during startup', async () => {
   const known = deferred<NamesHost>()
   const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
   const socket = connect(splitAddress(starting.address)?.port ?? 0, '127.0.0.1')
   const closed = once(socket, 'close')
   const asked = question('n1.node.murmur.internal')
   await once(socket.resume().end(Buffer.concat([Uint8Array.of(0, asked.length), asked])), 'finish')
-  // Another port has answered meanwhile, so this one has heard the end.
+  // A round trip to the other server gives this one time to see the half-close.
   await resolver.resolve4('n1.node.murmur.internal')
   known.resolve(names)
   await closed
@@ -46,7 +46,7 @@ test('who has closed its side behind a question gets the answer, also if that ha
   expect(socket.bytesRead).toBeGreaterThan(asked.length)
 })
 
-test('a question waits until the agent knows the others', async () => {
+test('a query during startup waits until the names are known', async () => {
   const known = deferred<NamesHost>()
   const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
   const client = createSocket('udp4')
@@ -56,7 +56,7 @@ test('a question waits until the agent knows the others', async () => {
     splitAddress(starting.address)?.port,
     '127.0.0.1',
   )
-  // Another port has answered meanwhile, so this one has the question.
+  // A round trip to the other server gives this one time to receive the query.
   await resolver.resolve4('n1.node.murmur.internal')
   known.resolve(names)
   expect(decode(await answered).answers).toMatchObject([{ data: '10.0.0.1' }])
@@ -64,7 +64,7 @@ test('a question waits until the agent knows the others', async () => {
   starting.close()
 })
 
-test('junk gets no answer and harms nobody', async () => {
+test('malformed queries are ignored and do not affect valid ones', async () => {
   const good = question('n1.node.murmur.internal')
   const [many, notText, dotted] = [Buffer.from(good), Buffer.from(good), Buffer.from(good)]
   many.writeUInt16BE(65_535, 4)
@@ -91,7 +91,7 @@ test('junk gets no answer and harms nobody', async () => {
   client.close()
 })
 
-test('questions over TCP may come in pieces and in rows, and the end of the server ends them', async () => {
+test('TCP queries may be fragmented and pipelined, and close ends the connection', async () => {
   const socket = connect(port, '127.0.0.1')
   const asked = question('n1.node.murmur.internal')
   const size = Buffer.alloc(2)
@@ -102,7 +102,7 @@ test('questions over TCP may come in pieces and in rows, and the end of the serv
   socket.write(whole.subarray(0, 7))
   await once(socket, 'connect')
   socket.write(whole.subarray(7))
-  // Each answer has the question, and an address with its name.
+  // Each response has a length prefix, the query, and one A record with its name.
   const expected = 2 * (2 + asked.length + (asked.length - 12 - 4) + 10 + 4)
   await until(() => got === expected)
   server.close()

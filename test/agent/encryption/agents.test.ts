@@ -1,6 +1,6 @@
 /**
- * Whole agents with keys: a running cluster goes from plain to sealed and from key to key without a
- * false alarm, and whoever has the wrong keys says so and founds nothing.
+ * End-to-end tests of encryption: enabling it and rotating keys in a running cluster, and agents
+ * with the wrong keys.
  */
 import { expect, test } from '@jest/globals'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ const [ONE, TWO] = [`1 ${'1'.repeat(64)}`, `2 ${'2'.repeat(64)}`]
 
 const { base, agents, start } = ownAgents({ api: 'off' })
 
-/** As an operator changes it: whole, or not at all. */
+/** Writes a keyring file atomically and returns its path. */
 function keyring(name: string, ...lines: readonly string[]): string {
   const file = join(base, `${name}.keys`)
   writeFileSync(`${file}.new`, lines.join('\n'), { mode: 0o600 })
@@ -24,7 +24,7 @@ function keyring(name: string, ...lines: readonly string[]): string {
   return file
 }
 
-/** What each says of its keys, as this one has heard it. */
+/** Returns the encryption mode and keys of each member, as gossiped to this agent. */
 function keysSaidTo(agent: Agent): string[] {
   const { members } = agent.node.view(agent.now())
   return members.map(({ facts }) => {
@@ -33,12 +33,12 @@ function keysSaidTo(agent: Agent): string[] {
   })
 }
 
-/** The same without the marks of the keys. */
+/** Like `keysSaidTo`, without the key fingerprints. */
 function saidTo(agent: Agent): string[] {
   return keysSaidTo(agent).map((said) => said.replace(/:\w+/g, ''))
 }
 
-test('a cluster goes from plain to sealed and from key to key, and nobody is called down', async () => {
+test('enabling encryption and rotating the key marks no node down', async () => {
   const names = ['a', 'b', 'c']
   const heard: string[] = []
   for (const name of names) {
@@ -65,7 +65,7 @@ test('a cluster goes from plain to sealed and from key to key, and nobody is cal
   expect(heard.filter((each) => /member\.down|key\.unknown/.test(each))).toEqual([])
 })
 
-test('a newcomer with an old key says so, founds nothing, and joins once it has the new one', async () => {
+test('a new node with an old key reports key.unknown, does not bootstrap, and joins with the new key', async () => {
   const a = await start('a', { keyring: keyring('a', TWO), expect: 1 })
   await until(() => a.ring().members.length === 1)
   const seeds = a.address
@@ -79,7 +79,7 @@ test('a newcomer with an old key says so, founds nothing, and joins once it has 
   await until(() => [a, b].every((agent) => agent.ring().members.length === 2))
 })
 
-test('so does one that may found nothing, and has begun to speak', async () => {
+test('a new node without expect also reports an old key, and joins with the new key', async () => {
   const a = await start('a', { keyring: keyring('a', TWO), expect: 1 })
   await until(() => a.ring().members.length === 1)
   const b = await start('b', { keyring: keyring('b', ONE), seeds: a.address })
@@ -92,8 +92,8 @@ test('so does one that may found nothing, and has begun to speak', async () => {
   await until(() => [a, b].every((agent) => agent.ring().members.length === 2))
 })
 
-test('so does a member of the ring that comes back with an old key, and whose seeds are gone', async () => {
-  // Those who keep rows connect to each other to compare them.
+test('a ring member that restarts with an old key and no seeds reports key.unknown', async () => {
+  // Nodes that store rows connect to each other for repair.
   const rows = { kv: true, dataReserve: 1, api: '127.0.0.1:0' }
   for (const name of ['a', 'b', 'c']) {
     const seeds = agents[0]?.address ?? []
@@ -114,7 +114,7 @@ test('so does a member of the ring that comes back with an old key, and whose se
   await until(() => found().includes('key.unknown'))
 })
 
-test('a founder whose key a seed knows does not wait for a name service that hangs', async () => {
+test('a bootstrapping node does not wait for hung seed resolution once a seed accepts its key', async () => {
   const given = { keyring: keyring('a', ONE), expect: 2 }
   const a = await start('a', given)
   const hang = (): Promise<never> => new Promise(() => undefined)
@@ -126,7 +126,7 @@ test('a founder whose key a seed knows does not wait for a name service that han
   await until(() => saidTo(b).length === 2)
 })
 
-test('one that founded a ring of its own, with a key, says who calls it without one', async () => {
+test('an encrypted node reports a peer that sends plaintext', async () => {
   const a = await start('a', { keyring: keyring('a', ONE), expect: 1 })
   await until(() => a.ring().members.length === 1)
   const b = await start('b', { seeds: a.address })
@@ -139,7 +139,7 @@ test('one that founded a ring of its own, with a key, says who calls it without 
   )
 })
 
-test('a key that one host has made by mistake cuts nobody off, and on all hosts it is taken', async () => {
+test('a conflicting key is rejected on some hosts without isolating them, and accepted once all have it', async () => {
   const names = ['a', 'b', 'c']
   const heard: string[] = []
   for (const name of names) {
@@ -174,7 +174,7 @@ test('a key that one host has made by mistake cuts nobody off, and on all hosts 
   expect(heard.filter((each) => /member\.down|key\.unknown/.test(each))).toEqual([])
 })
 
-test('keys that all hosts have are taken, though two hosts had yet other ones in between', async () => {
+test('a key that all hosts have is accepted after two hosts had a conflicting key', async () => {
   for (const name of ['a', 'b', 'c'])
     await start(name, { keyring: keyring(name, ONE), seeds: agents[0]?.address ?? [], expect: 3 })
   const [a] = agents
@@ -189,7 +189,7 @@ test('keys that all hosts have are taken, though two hosts had yet other ones in
   expect(new Set(keysSaidTo(a)).size).toBe(1)
 })
 
-test('hosts that made a keyring each have one as soon as it is copied, where nothing is encrypted yet', async () => {
+test('in accept mode, a host with a different key adopts the copied keyring immediately', async () => {
   const accept = 'encryption accept'
   for (const name of ['a', 'b', 'c']) {
     const file = keyring(name, accept, name === 'b' ? `1 ${'3'.repeat(64)}` : ONE)
@@ -204,7 +204,7 @@ test('hosts that made a keyring each have one as soon as it is copied, where not
   expect(findingsTold(a.node.view(a.now()))).toEqual([])
 })
 
-test('a mode without keys, and keys that are open to others, are refused at the start', async () => {
+test('startup fails if encryption has no keyring or the keyring file is missing', async () => {
   await expect(start('a', { encryption: 'require' })).rejects.toMatchObject({
     code: 'keyring.none',
   })
@@ -213,7 +213,7 @@ test('a mode without keys, and keys that are open to others, are refused at the 
   })
 })
 
-test('an agent without keys tells one with keys whether both are of one cluster', async () => {
+test('probing an unencrypted agent shows whether it belongs to the same cluster', async () => {
   const { address } = await start('n1', { cluster: 'blue' })
   const told = ['blue', 'green'].map((cluster) => whoHasKeys(address, cluster, true))
   expect(await Promise.all(told)).toEqual(['this agent', 'another cluster'])

@@ -1,4 +1,7 @@
-/** A certificate of nobody, until 2126, for those who show one instead of knowing a key. */
+/**
+ * A self-signed test certificate, valid until 2126, for peers that present a certificate instead of
+ * the pre-shared key.
+ */
 
 export const certificate = `-----BEGIN CERTIFICATE-----
 MIIBfzCCASWgAwIBAgIUHvWUCIULElDPks+dUrorctmQrKgwCgYIKoZIzj0EAwIw

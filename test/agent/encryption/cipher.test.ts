@@ -1,4 +1,7 @@
-/** The cipher of datagrams, against the published vector and against bytes of released agents. */
+/**
+ * Tests the datagram cipher against the RFC test vector and against ciphertexts from released
+ * agents.
+ */
 import { randomBytes } from 'node:crypto'
 import { expect, test } from '@jest/globals'
 import { open, seal } from '../../../src/agent/encryption/cipher.js'
@@ -23,7 +26,7 @@ const published = {
 
 const key = bytes('00112233445566778899aabbccddeeff'.repeat(2))
 const head = bytes('e101c0ffee0123456789abcdef00000000000000')
-/** Sealed by HACL*, the cipher of released agents. */
+/** Encrypted with HACL*, the implementation that released agents use. */
 const released = [
   { content: '', rest: '6e8f99b77ceb0cdf50535e0226a08b6e' },
   { content: 'ping', rest: 'c0433073 bda15deb93e392f5b8716b5742238d33' },
@@ -40,8 +43,11 @@ const released = [
   sealed: Buffer.concat([head, bytes(rest)]),
 }))
 
-test.each([published, ...released])('known bytes are sealed and opened: %#', (known) => {
-  expect(seal(known.key, known.nonce, known.head, known.content)).toEqual(known.sealed)
-  expect(open(known.key, known.nonce, known.head.length, known.sealed)).toEqual(known.content)
-  expect(open(randomBytes(32), known.nonce, known.head.length, known.sealed)).toBeUndefined()
-})
+test.each([published, ...released])(
+  'test vector %# encrypts and decrypts correctly, and fails with a wrong key',
+  (known) => {
+    expect(seal(known.key, known.nonce, known.head, known.content)).toEqual(known.sealed)
+    expect(open(known.key, known.nonce, known.head.length, known.sealed)).toEqual(known.content)
+    expect(open(randomBytes(32), known.nonce, known.head.length, known.sealed)).toBeUndefined()
+  },
+)

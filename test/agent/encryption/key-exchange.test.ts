@@ -1,6 +1,6 @@
 /**
- * A small world of agents that exchange their key, in any order of their steps, while hosts lose their power, leave and
- * come back: whatever happens, each member of the ring can open what any other seals.
+ * Model-based tests of key rotation, with steps in any order and agents that crash, leave and
+ * restart. Invariant: every ring member can decrypt what any other encrypts.
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -16,11 +16,11 @@ import type { FactView, GossipView, MemberView } from '../../../src/gossip/view.
 type Known = Pick<MemberView, 'facts' | 'gone'>
 
 interface Agent {
-  /** On its disk. */
+  /** The persisted keyring. The first key encrypts. */
   keys: Keyring['keys']
-  /** Published by this process. */
+  /** The key offer that the agent gossips. It is lost on restart. */
   offer: Uint8Array | undefined
-  /** What it knows of the others, by their place; null while it does not run. */
+  /** The gossiped state of the other agents, by index; null while this agent is stopped. */
   heard: Map<number, Known> | null
 }
 
@@ -48,7 +48,7 @@ function viewOf(
   return { self: `${self}`, members }
 }
 
-/** Agent `i` looks, and does what it finds to do. */
+/** Runs one key rotation step on agent `i`. */
 function step(agents: readonly Agent[], i: number, ring: readonly string[] | undefined): void {
   const agent = known(agents[i], 'an agent')
   if (agent.heard === null) return
@@ -57,7 +57,7 @@ function step(agents: readonly Agent[], i: number, ring: readonly string[] | und
   if (keys !== undefined) agent.keys = keys
 }
 
-/** All that run and can open it hear what agent `i` says. */
+/** Delivers the state of agent `i` to every running agent that can decrypt it. */
 function tell(agents: readonly Agent[], i: number, gone: MemberView['gone'] = null): void {
   const agent = known(agents[i], 'an agent')
   if (agent.heard === null) return
@@ -70,7 +70,7 @@ const ALL = [0, 1, 2]
 const ROUNDS = 8
 const deeds = ['step', 'step', 'tell', 'tell', 'power', 'leave', 'start'] as const
 
-test('in any order all end with the one new key, and each opens what any other seals', () => {
+test('key rotation converges on one new key in any order, and all agents can always decrypt each other', () => {
   const doing = fc.array(fc.tuple(fc.nat(2), fc.constantFrom(...deeds)), { maxLength: 40 })
   const told = fc.subarray(ALL.flatMap((i) => ALL.map((k) => [i, k] as const)))
   fc.assert(
@@ -83,7 +83,7 @@ test('in any order all end with the one new key, and each opens what any other s
             facts: factsOf(known(agents[k], 'another')),
             gone: null,
           })
-      // Several operators may ask at once.
+      // Several operators may start a rotation at once.
       for (const i of begin) known(agents[i], 'an agent').keys = [first, newKey([first.id])]
       const act = (i: number, deed: (typeof deeds)[number]): void => {
         const agent = known(agents[i], 'an agent')
@@ -112,7 +112,7 @@ test('in any order all end with the one new key, and each opens what any other s
   )
 })
 
-test('a newcomer, which knows no ring, takes no step before a member did', () => {
+test('a node without a ring advances the rotation only after a member has', () => {
   const first = newKey([])
   const agents = [start([first, newKey([first.id])]), start([first])]
   const go = (i: number): void => {
@@ -135,7 +135,7 @@ test('a newcomer, which knows no ring, takes no step before a member did', () =>
   expect(ids()).toEqual([[2], [2]])
 })
 
-test('a key that is offered under the id of the one that seals is not put beside it', () => {
+test('an offered key with the same ID as the primary key is not added', () => {
   const first = newKey([])
   const [low, high] = [newKey([1]), newKey([1])].sort((a, b) => Buffer.compare(a.bytes, b.bytes))
   const [seals, offered] = [known(low, 'a key'), known(high, 'a key')]

@@ -1,4 +1,4 @@
-/** The steps of one agent in fake time: each follows the last one, whatever tells of changes meanwhile. */
+/** Tests with fake timers that one agent runs its key rotation steps sequentially. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { KeyExchange } from '../../../src/agent/encryption/key-exchange.js'
 import { newKey, type Keyring } from '../../../src/agent/keys/keyring.js'
@@ -11,7 +11,7 @@ afterEach(() => {
   jest.useRealTimers()
 })
 
-test('an agent alone ends with the new key, though its last step was told of while it was written', async () => {
+test('a single agent finishes the rotation although it is triggered again during a keyring write', async () => {
   const first = newKey([])
   let keyring: Keyring = { keys: [first, newKey([first.id])], mode: undefined }
   const exchange = new KeyExchange({
@@ -31,7 +31,7 @@ test('an agent alone ends with the new key, though its last step was told of whi
   exchange.close()
 })
 
-test('takes no further step once its agent has stopped, though one was waiting for the last', async () => {
+test('a queued rotation step does not run after close', async () => {
   const first = newKey([])
   const written: number[] = []
   const exchange = new KeyExchange({

@@ -1,4 +1,4 @@
-/** The file of the keys: what it may hold, who may read it, and what happens when it is changed. */
+/** Tests the keyring file: syntax, permissions and reloading. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import {
   chmodSync,
@@ -40,7 +40,7 @@ async function murmur(...words: string[]): Promise<{ code: number; out: string; 
 
 const [A, B] = ['a'.repeat(64), 'b'.repeat(64)]
 
-test('the first key seals, comments are skipped, and it may say the mode', () => {
+test('readKeyring keeps the key order, skips comments and reads the encryption mode', () => {
   const { keys, mode } = readKeyring(`# ours\n\n7 ${A} # of March\nencryption accept\n2 ${B}\n`)
   expect(keys.map(({ id }) => id)).toEqual([7, 2])
   expect(mode).toBe('accept')
@@ -57,12 +57,12 @@ test.each([
   [`1 ${A}\n2 ${A}`, 'line 2 duplicates key 1'],
   [`encryption on\n1 ${A}`, 'line 1 must have the form: encryption off|accept|prefer|require'],
   [`encryption off\nencryption off\n1 ${A}`, 'line 2 sets the encryption mode a second time'],
-])('%j is refused, and no key is repeated in the complaint', (text, complaint) => {
+])('the keyring %j is rejected without echoing key material', (text, complaint) => {
   expect(() => readKeyring(text)).toThrow(complaint)
   expect(() => readKeyring(text)).not.toThrow(/aaaa|bbbb/)
 })
 
-test('key new makes a private file, then adds keys that do not seal yet', async () => {
+test('key new creates a private file, then adds keys that are not primary', async () => {
   expect(await murmur('key', 'new', file)).toMatchObject({ code: 0, err: '' })
   expect(statSync(file).mode & 0o777).toBe(0o600)
   const [first] = (await openKeyring(file)).keys
@@ -79,7 +79,7 @@ test('key new makes a private file, then adds keys that do not seal yet', async 
   for (const { bytes } of keys) expect(out).not.toContain(bytes.toString('hex').slice(0, 8))
 })
 
-test('local up --secure makes one keyring for all agents, and keeps it', async () => {
+test('local up --secure creates one keyring for all agents and reuses it', async () => {
   const dir = join(directory, 'local')
   expect(await keyringIn(dir)).toBe(join(dir, 'keyring'))
   const { keys } = await openKeyring(join(dir, 'keyring'))
@@ -87,12 +87,12 @@ test('local up --secure makes one keyring for all agents, and keeps it', async (
   expect((await openKeyring(join(dir, 'keyring'))).keys).toEqual(keys)
 })
 
-test('a folder in place of a keyring is called one, and nobody is told to change its mode', async () => {
+test('a directory at the keyring path is reported as a directory, not as a permission problem', async () => {
   mkdirSync(file, { mode: 0o755 })
   await expect(openKeyring(file)).rejects.toThrow(`${file} is a directory`)
 })
 
-test('a keyring that others can read is refused by agents and commands', async () => {
+test('a keyring that other users can access is rejected by agents and the CLI', async () => {
   writeFileSync(file, `1 ${A}\n`)
   for (const mode of [0o640, 0o604, 0o620]) {
     chmodSync(file, mode)
@@ -115,7 +115,7 @@ test('a keyring that others can read is refused by agents and commands', async (
   })
 })
 
-test('one that root put there may be read by the group of an agent that is not root', async () => {
+test('a root-owned keyring may be group-readable if the agent is not root', async () => {
   writeFileSync(file, `1 ${A}\n`)
   chmodSync(file, 0o440)
   const ownUser = jest.spyOn(process, 'getuid').mockReturnValue(7946)
@@ -125,7 +125,7 @@ test('one that root put there may be read by the group of an agent that is not r
   ownUser.mockRestore()
 })
 
-test('a change is noticed, in place or by another file; a damaged one is told and harmless', async () => {
+test('the watcher sees in-place edits and renames, and reports an invalid file', async () => {
   writeFileSync(file, `1 ${A}\n`, { mode: 0o600 })
   const heard: string[] = []
   const watch = new KeyringWatch(file, {
@@ -145,8 +145,8 @@ test('a change is noticed, in place or by another file; a damaged one is told an
   }
 })
 
-test('a file that nobody tells of is read every 30 s', async () => {
-  // The folder that is watched hears nothing of what is written by another name of the file.
+test('the keyring is polled every 30 s in case no file event fires', async () => {
+  // A write through a hard link in another directory triggers no event in the watched directory.
   const real = join(directory, 'real')
   writeFileSync(real, `1 ${A}\n`, { mode: 0o600 })
   mkdirSync(join(directory, 'seen'))
@@ -158,7 +158,7 @@ test('a file that nobody tells of is read every 30 s', async () => {
     read: ({ keys }) => heard.push(keys.map(({ id }) => id).join()),
     failed: ({ code }) => heard.push(code),
   })
-  /** What is heard after the next round. */
+  /** Advances to the next poll and returns notification number `count`. */
   const next = async (count: number): Promise<string | undefined> => {
     jest.advanceTimersByTime(30_000)
     await until(() => heard.length >= count)

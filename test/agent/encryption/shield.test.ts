@@ -1,6 +1,6 @@
 /**
- * What gets through a shield with keys, and what does not: each refusal under its own reason, none
- * of them answered.
+ * Tests encryption of datagrams and TCP connections. Rejected traffic is counted by reason and
+ * never gets a response.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { randomBytes } from 'node:crypto'
@@ -19,7 +19,6 @@ import { Wires } from '../../../src/agent/net/wires.js'
 import { until } from '../../until.js'
 import { certificate, certificateKey } from './certificate.js'
 
-/** Undone after each test. */
 const undo: (() => void)[] = []
 
 afterEach(() => {
@@ -32,7 +31,7 @@ const OLD = ring(`1 ${ONE}`)
 
 interface Shielded {
   readonly shield: KeyedShield
-  /** What was refused so far, by reason; zeros left out. */
+  /** Returns the non-zero rejection counts by reason. */
   readonly counts: () => Partial<Record<RefusedTraffic, number>>
 }
 
@@ -51,7 +50,7 @@ const TEXT = 'hello, this is gossip'
 const HELLO = Buffer.from(TEXT)
 const FROM = '127.0.0.1:1'
 
-test('a datagram is opened once, and costs 36 of the 40 bytes that are kept free for it', () => {
+test('an encrypted datagram has 36 bytes of overhead and cannot be replayed', () => {
   const [a, b] = [shielded(), shielded()]
   const sealed = a.shield.seal(HELLO)
   expect(sealed.length - HELLO.length).toBe(36)
@@ -61,14 +60,14 @@ test('a datagram is opened once, and costs 36 of the 40 bytes that are kept free
   expect(b.counts()).toEqual({ replayed: 1 })
 })
 
-test('one that is sealed alone is opened however late it comes', () => {
+test('a datagram from sealAlone is accepted however late it arrives', () => {
   const [a, b] = [shielded(), shielded()]
   const sealed = a.shield.sealAlone(HELLO)
   for (let i = 0; i < 2000; i++) b.shield.open(a.shield.seal(HELLO), FROM)
   expect(b.shield.open(sealed, FROM)).toEqual(HELLO)
 })
 
-test('datagrams of a released agent are opened', () => {
+test('datagrams from a released agent are decrypted', () => {
   const { shield } = shielded()
   const sent = [
     'e101cc2eb3a8b6eca4e4f86d57c1000000000000a138bfcd230be2ff4f36bcd35514d1c25cb9a3b019345303bf33badbf4f0962f4ba369dffe',
@@ -86,13 +85,13 @@ test.each<readonly [RefusedTraffic, (sealed: Buffer) => Uint8Array]>([
   ['foreign', () => shielded(ring(`1 ${TWO}`)).shield.seal(HELLO)],
   ['foreign', () => shielded(OLD, 'require', 'other').shield.seal(HELLO)],
   ['foreign', (sealed) => Buffer.concat([sealed.subarray(0, 2), randomBytes(80)])],
-])('%s is counted and not read', (why, make) => {
+])('a datagram that is %s is dropped and counted', (why, make) => {
   const [a, b] = [shielded(), shielded()]
   expect(b.shield.open(make(Buffer.from(a.shield.seal(HELLO))), FROM)).toBeUndefined()
   expect(b.counts()).toEqual({ [why]: 1 })
 })
 
-test('no bit can be changed on the way', () => {
+test('a datagram with any flipped bit is rejected', () => {
   const [a, b] = [shielded(), shielded()]
   b.shield.open(a.shield.seal(HELLO), FROM)
   const sealed = Buffer.from(a.shield.seal(HELLO))
@@ -104,7 +103,7 @@ test('no bit can be changed on the way', () => {
   expect(b.shield.open(sealed, FROM)).toEqual(HELLO)
 })
 
-test('what comes back to its sender is a reflection, also after a new session', () => {
+test('a datagram reflected to its sender is rejected, also after a session change', () => {
   const { shield, counts } = shielded()
   const sealed = shield.seal(HELLO)
   shield.renew()
@@ -113,30 +112,30 @@ test('what comes back to its sender is a reflection, also after a new session', 
   expect(counts()).toEqual({ reflected: 2 })
 })
 
-test('datagrams may overtake each other within the window, and none is taken twice', () => {
+test('datagrams may be reordered within the replay window, but not duplicated', () => {
   const [a, b] = [shielded(), shielded()]
   const sealed = Array.from({ length: 2 * WINDOW }, (_, i) => a.shield.seal(Buffer.from([i & 255])))
   const taken = (i: number): boolean => b.shield.open(sealed[i] ?? HELLO, FROM) !== undefined
   expect([5, 3, WINDOW + 3].map(taken)).toEqual([true, true, true])
-  // 3 has left the window; 5 is in it and came; 4 never came.
+  // 3 has left the window, 5 is a duplicate, and 4 is new.
   expect([3, 5, 4].map(taken)).toEqual([false, false, true])
   expect(b.counts()).toEqual({ outdated: 1, replayed: 1 })
   expect(taken(2 * WINDOW - 1)).toBe(true)
   expect([WINDOW + 3, WINDOW + 4, WINDOW - 1].map(taken)).toEqual([false, true, false])
 })
 
-test('each session has its own key: the same words never look the same', () => {
+test('the same plaintext encrypts differently in each session', () => {
   const { shield } = shielded()
   const first = Buffer.from(shield.seal(HELLO))
   shield.renew()
   const again = Buffer.from(shield.seal(HELLO))
-  // Key id and counter are the same, the session is not.
+  // The key ID and counter are equal, but the session ID differs.
   expect(again.subarray(14, 20)).toEqual(first.subarray(14, 20))
   expect(again.subarray(2, 14)).not.toEqual(first.subarray(2, 14))
   expect(again.subarray(20)).not.toEqual(first.subarray(20))
 })
 
-test('once the clock has jumped nothing is sealed with the key of before', () => {
+test('a clock jump starts a new session', () => {
   jest.useFakeTimers()
   const { shield } = shielded()
   const sessionAfter = (passed: number): string => {
@@ -151,8 +150,8 @@ test('once the clock has jumped nothing is sealed with the key of before', () =>
   jest.useRealTimers()
 })
 
-test('new sessions are bounded in a second, and known ones go on', () => {
-  // All in one moment, however slow the machine is.
+test('new sessions are rate-limited per second, and existing sessions continue', () => {
+  // Freezes time, so that all sessions fall into one second on any machine.
   jest.useFakeTimers()
   const [a, b] = [shielded(), shielded()]
   expect(b.shield.open(a.shield.seal(HELLO), FROM)).toEqual(HELLO)
@@ -175,12 +174,12 @@ test.each<readonly [Mode, Mode, boolean]>([
   ['prefer', 'require', true],
   ['require', 'prefer', true],
   ['accept', 'require', false],
-])('%s is heard by %s: %s', (from, to, isHeard) => {
+])('a sender in mode %s is accepted by a receiver in mode %s: %s', (from, to, isHeard) => {
   const [a, b] = [shielded(OLD, from), shielded(OLD, to)]
   expect(b.shield.open(a.shield.seal(HELLO), FROM) !== undefined).toBe(isHeard)
 })
 
-test('a key is rotated without a gap, and a removed one opens nothing', () => {
+test('key rotation drops no datagram, and a removed key is rejected', () => {
   const [a, b] = [shielded(), shielded()]
   const replayed = a.shield.seal(HELLO)
   expect(b.shield.open(replayed, FROM)).toEqual(HELLO)
@@ -216,7 +215,7 @@ async function peer(keyring?: Keyring, mode?: Mode, cluster?: string): Promise<P
   return { ...one, address: `127.0.0.1:${bound.port}`, port: bound.port, wires, heard }
 }
 
-test('datagrams and frames go through real sockets, and an observer reads none of them', async () => {
+test('encrypted datagrams and frames are delivered over real sockets', async () => {
   const [a, b] = [await peer(), await peer()]
   a.wires.datagrams.send(b.address, HELLO)
   a.wires.streams.send(b.address, HELLO)
@@ -232,7 +231,7 @@ test.each<readonly [string, Keyring, string, RefusedTraffic]>([
   ['an unknown key', ring(`2 ${TWO}`), 'orders', 'tunnel.unknownKey'],
   ['another key of the id', ring(`1 ${TWO}`), 'orders', 'tunnel.foreign'],
   ['the name of another cluster', OLD, 'other', 'tunnel.foreign'],
-])('a connection with %s says nothing', async (_, keyring, cluster, why) => {
+])('a connection with %s is rejected and delivers nothing', async (_, keyring, cluster, why) => {
   const [a, b] = [await peer(keyring, 'require', cluster), await peer()]
   a.wires.streams.send(b.address, HELLO)
   await until(() => a.heard.length === 1)
@@ -242,7 +241,7 @@ test.each<readonly [string, Keyring, string, RefusedTraffic]>([
   await until(() => a.counts()['tunnel.denied'] === 1)
 })
 
-test('a plain connection is refused where encryption is required, and taken before', async () => {
+test('a plaintext connection is rejected in require mode and accepted in prefer mode', async () => {
   const b = await peer()
   const frame = Buffer.concat([frameHeader(HELLO.length), HELLO])
   const socket = connect(b.port, '127.0.0.1').on('error', () => undefined)
@@ -253,12 +252,12 @@ test('a plain connection is refused where encryption is required, and taken befo
   const other = connect(b.port, '127.0.0.1').on('error', () => undefined)
   other.write(frame)
   await until(() => b.heard.length === 1)
-  // What was let in plainly does not stay.
+  // Switching to require closes existing plaintext connections.
   b.shield.use(OLD, 'require')
   await once(other, 'close')
 })
 
-test('whoever shows a certificate instead of knowing the key hears nothing', async () => {
+test('a server with a certificate instead of the pre-shared key receives no data', async () => {
   const heard: string[] = []
   const server = createServer({ cert: certificate, key: certificateKey }, (socket) => {
     socket.on('data', (bytes) => heard.push(String(bytes)))
@@ -274,7 +273,7 @@ test('whoever shows a certificate instead of knowing the key hears nothing', asy
   expect([a.heard, heard]).toEqual([['lost'], []])
 })
 
-test('connections of a removed key are broken', async () => {
+test('removing a key closes the connections that use it', async () => {
   const [a, b] = [await peer(), await peer()]
   a.wires.streams.send(b.address, HELLO, 'own')
   await until(() => b.heard.length === 1)
@@ -283,18 +282,18 @@ test('connections of a removed key are broken', async () => {
   expect(b.heard.length).toBe(2)
 })
 
-test('so is one that had begun to prove its key when that was removed', async () => {
+test('removing a key closes a connection that is still in its handshake', async () => {
   const [a, b] = [await peer(), await peer()]
   const socket = a.shield.connect({ host: '127.0.0.1', port: b.port })
   undo.push(() => void socket.destroy())
-  // The last word of the proof is on its way to b.
+  // At this point the client's last handshake message is in flight to b.
   socket.once('secureConnect', () => b.shield.use(ring(`2 ${TWO}`), 'require'))
   socket.write(Buffer.concat([frameHeader(HELLO.length), HELLO]))
   await until(() => socket.destroyed || b.heard.length > 0)
   expect([socket.destroyed, b.heard]).toEqual([true, []])
 })
 
-test('nothing is ever answered to a datagram that does not open', async () => {
+test('a datagram that fails decryption gets no response', async () => {
   const b = await peer()
   const socket = createSocket('udp4')
   undo.push(() => socket.close())

@@ -1,11 +1,11 @@
-/** A tunnel is for whoever knows a key now, and not for whoever knew one. */
+/** Tests that TLS session resumption cannot bypass the removal of a key. */
 import { expect, test } from '@jest/globals'
 import { createServer, type AddressInfo } from 'node:net'
 import { connect, type ConnectionOptions } from 'node:tls'
 import type { ClusterKey } from '../../../src/agent/encryption/session.js'
 import { Tunnels } from '../../../src/agent/encryption/tunnels.js'
 
-test('the ticket of a key that was removed lets nobody in', async () => {
+test('a TLS session ticket is rejected after its key is removed', async () => {
   const key = { id: 7, tunnel: Buffer.alloc(32, 7) } as unknown as ClusterKey
   let keys = [key]
   const arrivals: string[] = []
@@ -22,7 +22,7 @@ test('the ticket of a key that was removed lets nobody in', async () => {
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
-  /** @returns the last ticket that came, undefined where none did */
+  /** @returns the last session ticket received, if any */
   const visit = (more: ConnectionOptions): Promise<Buffer | undefined> =>
     new Promise((resolve) => {
       let ticket: Buffer | undefined

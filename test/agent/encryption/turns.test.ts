@@ -1,8 +1,8 @@
-/** Costly things are done a few at a time, whatever comes meanwhile. */
+/** Tests the queue that limits TLS handshakes per event-loop tick. */
 import { expect, test } from '@jest/globals'
 import { HandshakeTurns } from '../../../src/agent/encryption/tunnels.js'
 
-test('a thousand that come at once leave room for others between them', async () => {
+test('a burst of 1,000 handshakes runs at most four per tick', async () => {
   const turns = new HandshakeTurns()
   let done = 0
   for (let i = 0; i < 1000; i++) turns.take(() => done++)
@@ -16,7 +16,7 @@ test('a thousand that come at once leave room for others between them', async ()
   expect(Math.max(...steps)).toBeLessThanOrEqual(4)
 })
 
-test('what is asked for by the work itself is done too, once', async () => {
+test('a task queued by another task runs exactly once', async () => {
   const turns = new HandshakeTurns()
   const done: string[] = []
   turns.take(() => {

@@ -1,7 +1,4 @@
-/**
- * Announcements are numbered, kept for a while and replayed honestly; and every event has one
- * shape.
- */
+/** Tests the event journal: IDs, retention, replay with gap detection, and event formatting. */
 import { expect, jest, test } from '@jest/globals'
 import { sayingOf } from '../../../src/agent/events/events.js'
 import { flat } from '../../../src/agent/events/saying.js'
@@ -33,7 +30,7 @@ function names(journal: Journal, id: string | undefined): readonly string[] {
   return journal.since(id).missed.map(({ event }) => event)
 }
 
-test('all listeners hear the cause before what one of them does about it, and the log has it first', () => {
+test('an event emitted by a listener is delivered and logged after its cause', () => {
   const journal = journalOf(0)
   const [heard, written]: string[][] = [[], []]
   const announce = (event: string): void => {
@@ -49,19 +46,19 @@ test('all listeners hear the cause before what one of them does about it, and th
   expect([heard, written]).toEqual([all, all])
 })
 
-test('who comes back with a number gets what came after it', () => {
+test('since returns the events after the given ID', () => {
   const journal = journalOf(3)
   expect(names(journal, `${START}-1`)).toEqual(['e2', 'e3'])
   expect(journal.since(`${START}-1`)).toMatchObject({ gap: false, at: `${START}-1` })
 })
 
-test('who saw everything missed nothing, and who has no number neither', () => {
+test('since returns nothing for the latest ID or no ID', () => {
   const journal = journalOf(3)
   expect(journal.since(`${START}-3`)).toEqual({ missed: [], gap: false, at: `${START}-3` })
   expect(journal.since(undefined)).toEqual({ missed: [], gap: false, at: `${START}-3` })
 })
 
-test('what is no longer kept is called a gap', () => {
+test('since reports a gap if missed events were evicted', () => {
   const journal = journalOf(10)
   expect(names(journal, `${START}-3`)).toEqual(['e7', 'e8', 'e9', 'e10'])
   expect(journal.since(`${START}-3`)).toMatchObject({ gap: true, at: `${START}-6` })
@@ -69,7 +66,7 @@ test('what is no longer kept is called a gap', () => {
 })
 
 test.each([`${START - 1}-2`, `${START}-99`, 'junk', ''])(
-  'the number %j of another run is a gap, and all that is kept follows',
+  'since reports a gap for the unknown ID %j and returns all retained events',
   (id) => {
     const journal = journalOf(2)
     expect(journal.since(id)).toMatchObject({ gap: true, at: `${START}-0` })
@@ -77,7 +74,7 @@ test.each([`${START - 1}-2`, `${START}-99`, 'junk', ''])(
   },
 )
 
-test('listeners hear what is announced until they stop', () => {
+test('a listener receives events until it unsubscribes', () => {
   const journal = journalOf(0)
   const heard: string[] = []
   const stop = journal.subscribe(({ event }) => heard.push(event))
@@ -91,7 +88,7 @@ test('listeners hear what is announced until they stop', () => {
   ])
 })
 
-test('what a listener throws surfaces later, and keeps the event from nobody', () => {
+test("a listener's exception is rethrown later and does not affect other listeners", () => {
   const later: (() => void)[] = []
   const spy = jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((act) => later.push(act))
   const journal = journalOf(0)
@@ -107,7 +104,7 @@ test('what a listener throws surfaces later, and keeps the event from nobody', (
   expect(later[0]).toThrow('of the program')
 })
 
-test('an event of a member names the subject first and the speaker beside it', () => {
+test('a member event names the member as node and the reporter as agent', () => {
   const said = journalOf(0).announce(
     sayingOf({
       kind: 'member.down',
@@ -132,13 +129,13 @@ test('an event of a member names the subject first and the speaker beside it', (
   )
 })
 
-test('an event of the agent itself names it as the subject', () => {
+test('an event about the agent itself names the agent as node', () => {
   const said = journalOf(0).announce(sayingOf({ kind: 'health.changed', score: 2 }))
   expect(flat(said)).toMatchObject({ node: 'n1', hostId: own.hostId, agent: 'n1', score: 2 })
   expect(eventText(said)).toBe('health.changed score=2')
 })
 
-test('the log tells another node of the same name from the agent itself', () => {
+test('the log distinguishes the agent from another node with the same name', () => {
   const lines: string[] = []
   const write = ({ message }: LoggedLine): void => void lines.push(message)
   const log = logOver(() => true, write, own)

@@ -1,4 +1,4 @@
-/** The log in a file: it begins anew by size and by age, and where somebody moved it away. */
+/** Tests the log file: rotation by size and age, external rotation, and special files. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import {
@@ -44,7 +44,7 @@ function opened(given: Partial<LogFile>): (line: string) => void {
   return (line) => expect(file.give(Buffer.from(`${line}\n`))).toBe(line.length + 1)
 }
 
-/** The lines of each file, by name. */
+/** Returns the contents of each file by name, with lines joined by spaces. */
 function files(): Record<string, string> {
   const names = readdirSync(folder).sort()
   return Object.fromEntries(
@@ -55,7 +55,7 @@ function files(): Record<string, string> {
   )
 }
 
-test('a file that is full becomes FILE.1, and the oldest goes', () => {
+test('a full log file is rotated to FILE.1, and the oldest file is deleted', () => {
   const write = opened({ size: 10 })
   for (const line of ['one', 'two', 'three', 'four', 'much longer than a file', 'six', 'seven'])
     write(line)
@@ -66,10 +66,10 @@ test('a file that is full becomes FILE.1, and the oldest goes', () => {
   })
 })
 
-test('a file of an earlier week is put aside at the first line of the next', () => {
+test('a weekly log file is rotated at the first line of a new week', () => {
   const DAY = 86_400
   const midnight = Math.floor(Date.now() / 1000 / DAY) * DAY
-  // A Monday is the day after a Sunday, also in 1970.
+  // Weeks start on Monday, 00:00 UTC.
   const monday = midnight - ((new Date().getUTCDay() + 6) % 7) * DAY
   writeFileSync(path, 'this week\n')
   utimesSync(path, monday, monday)
@@ -81,7 +81,7 @@ test('a file of an earlier week is put aside at the first line of the next', () 
   expect(files()).toEqual({ log: 'the next week', 'log.1': 'this week today' })
 })
 
-test('a file system whose clock lags at midnight costs no former file', () => {
+test('a lagging file system clock does not cause repeated rotation', () => {
   const write = opened({ days: 1 })
   for (const line of ['yesterday', 'at midnight', 'just after it']) {
     write(line)
@@ -90,7 +90,7 @@ test('a file system whose clock lags at midnight costs no former file', () => {
   expect(files()).toEqual({ log: 'at midnight just after it', 'log.1': 'yesterday' })
 })
 
-test('who moves the file away finds the next lines in a new one', () => {
+test('a log file that is moved or deleted is recreated', () => {
   const write = opened({})
   write('before')
   renameSync(path, join(folder, 'archived'))
@@ -100,7 +100,7 @@ test('who moves the file away finds the next lines in a new one', () => {
   expect(files()).toEqual({ archived: 'before', log: 'and later' })
 })
 
-test('events and messages stand there in their order, and errors on standard error too', async () => {
+test('events and messages are written in order, and errors also go to stderr', async () => {
   const [out, err] = [new PassThrough(), new PassThrough()]
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
@@ -119,7 +119,7 @@ test('events and messages stand there in their order, and errors on standard err
   expect(statSync(path).size).toBeGreaterThan(0)
 })
 
-test('the file lacks nothing where standard error took only a part', async () => {
+test('the log file is complete even if stderr dropped lines', async () => {
   const [out, err] = [new PassThrough(), new PassThrough()]
   const log = openLog({
     format: 'text',
@@ -139,11 +139,11 @@ test('the file lacks nothing where standard error took only a part', async () =>
   expect(lines).toHaveLength(20)
 })
 
-test('a file that cannot be written is refused with the next step', () => {
+test('an unwritable log path is rejected with the cause', () => {
   expect(() => opened({ path: join(folder, 'none/log') })).toThrow(/none\/log: ENOENT/)
 })
 
-test('of a link it is the file that is put aside, so the log stays where the link leads', () => {
+test('rotation renames the target of a symlink, not the link', () => {
   symlinkSync(path, join(folder, 'link'))
   const write = opened({ path: join(folder, 'link'), size: 5 })
   for (const line of ['one', 'two']) write(line)
@@ -155,13 +155,13 @@ test('a log that is closed twice closes no other file', async () => {
   const file = { path, size: 0, days: 0, keep: 1 }
   const log = openLog({ format: 'text', level: 'info', out, err, file })
   await log.close()
-  // It gets the descriptor that the log had.
+  // This file reuses the log's file descriptor.
   const write = opened({ path: join(folder, 'other') })
   await log.close()
   write('still open')
 })
 
-test('a pipe that nobody empties, as /dev/stdout may be, holds nobody up', () => {
+test('a pipe that is never read does not block the agent', () => {
   execFileSync('mkfifo', [path])
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
   outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
@@ -171,7 +171,7 @@ test('a pipe that nobody empties, as /dev/stdout may be, holds nobody up', () =>
   closeSync(reader)
 })
 
-test('a socket, as /dev/stdout is under systemd, is refused with advice that fits', async () => {
+test('a socket as log file, like /dev/stdout under systemd, is rejected with specific advice', async () => {
   const server = createServer().listen(path)
   await once(server, 'listening')
   expect(() => fileOutlet({ path, size: 0, days: 0, keep: 1 })).toThrow(
@@ -180,7 +180,7 @@ test('a socket, as /dev/stdout is under systemd, is refused with advice that fit
   await once(server.close(), 'close')
 })
 
-test('a pipe whose reader is not there yet holds up no start, and gets its lines later', () => {
+test('a pipe without a reader does not block startup and gets its lines later', () => {
   execFileSync('mkfifo', [path])
   outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
   const line = Buffer.from('late')

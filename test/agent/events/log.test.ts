@@ -1,6 +1,6 @@
 /**
- * Logs that nobody takes: a pipe that is never read, a reader that ends and comes back, a full
- * disk. Nothing fails, nothing grows, and what is missing is told in its place.
+ * Tests logging to blocked outputs: an unread pipe, a reader that restarts, and a full disk. The
+ * agent must not fail, the buffer is bounded, and dropped lines are reported at the gap.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
@@ -17,7 +17,6 @@ import { buildCommand, freeBasePort } from '../../cli/live-cluster.js'
 import { coming, until } from '../../until.js'
 
 let directory = ''
-/** Opened by the test; at most a few. */
 let opened: number[] = []
 
 beforeEach(() => {
@@ -36,7 +35,7 @@ function open(path: string, flags: number): number {
   return fd
 }
 
-/** Standard output as Node gives it to a process: what counts is its descriptor. */
+/** Imitates `process.stdout`. The log must write to the descriptor, not to the stream. */
 function outputTo(fd: number): NodeJS.WritableStream {
   return Object.assign(new Writable({ write: () => expect('a stream').toBe('unused') }), { fd })
 }
@@ -69,7 +68,7 @@ interface Line {
   readonly lines?: number
 }
 
-/** How many bytes were there; 0 as well where nobody writes any more. */
+/** Returns the number of bytes read, or 0 if none are available. */
 function taken(fd: number, into: Buffer): number {
   try {
     return readSync(fd, into)
@@ -78,7 +77,7 @@ function taken(fd: number, into: Buffer): number {
   }
 }
 
-/** Takes what is there until the log has nothing more to give. */
+/** Closes the log, drains the pipe and parses all lines. */
 async function linesFrom(fd: number, log: Log, before = ''): Promise<Line[]> {
   const bytes = Buffer.alloc(65_536)
   let text = before
@@ -106,7 +105,7 @@ function openJson(out: NodeJS.WritableStream, err = out): Log {
   return log
 }
 
-test('of a pipe that is never read a bounded part waits, and the rest is counted and told', async () => {
+test('an unread pipe buffers a bounded number of lines, and the rest is reported as dropped', async () => {
   const { output, reader } = pipe()
   const log = openJson(output)
   for (let i = 0; i < 5000; i++) {
@@ -123,7 +122,7 @@ test('of a pipe that is never read a bounded part waits, and the rest is counted
   expect(lines.slice(told)).toMatchObject([{ lines: dropped }])
 })
 
-test('a slow reader finds the gap told before the first line that follows it', async () => {
+test('log.dropped appears before the first line after the gap', async () => {
   const { output, reader } = pipe()
   const fd = reader()
   const log = openJson(output)
@@ -143,7 +142,7 @@ test('a slow reader finds the gap told before the first line that follows it', a
   expect(rest.slice(told + 1).map(({ number }) => number)).toEqual([2000])
 })
 
-test('a reader that ends and comes back finds what waited, and what follows', async () => {
+test('a reader that reconnects receives the buffered lines and later ones', async () => {
   const { output, reader } = pipe()
   const log = openJson(output)
   log.event(event(1))
@@ -157,7 +156,6 @@ test('a reader that ends and comes back finds what waited, and what follows', as
   expect(log.dropped).toBe(0)
 })
 
-/** Reads one line, and goes. */
 async function linesLeft(fd: number): Promise<void> {
   const bytes = Buffer.alloc(65_536)
   await until(() => taken(fd, bytes) > 0, 'a line')
@@ -165,7 +163,7 @@ async function linesLeft(fd: number): Promise<void> {
   opened.splice(opened.indexOf(fd), 1)
 }
 
-/** An agent whose outputs are these, until it is ready. */
+/** Spawns an agent with these as stdout and stderr, and waits until it is ready. */
 async function readyWith(...outputs: readonly ('pipe' | number)[]): Promise<ChildProcess> {
   const port = await freeBasePort()
   const api = `127.0.0.1:${port + 1}`
@@ -191,7 +189,7 @@ async function readyWith(...outputs: readonly ('pipe' | number)[]): Promise<Chil
   return child
 }
 
-test('an agent lives on whose log nobody reads, or whose log disk is full', async () => {
+test('an agent keeps running if its log pipe is closed or its log disk is full', async () => {
   await buildCommand()
   const full = open('/dev/full', constants.O_WRONLY)
   const agents = await Promise.all([readyWith('pipe', 'pipe'), readyWith(full, full)])
@@ -205,7 +203,7 @@ test('an agent lives on whose log nobody reads, or whose log disk is full', asyn
   ])
 })
 
-test('what is said after the end is written nowhere: the descriptor may be another file by then', async () => {
+test('nothing is written after close, because the descriptor may have been reused', async () => {
   const { output, reader } = pipe()
   const fd = reader()
   const log = openLog({ format: 'text', level: 'info', out: output, err: output })

@@ -1,4 +1,4 @@
-/** The log of an agent in the loggers of programs, and with the same fields in its own. */
+/** Tests that the built-in log, winston and pino all get the same fields. */
 import { expect, jest, test } from '@jest/globals'
 import { Writable } from 'node:stream'
 import { pino } from 'pino'
@@ -25,7 +25,6 @@ const DOWN: Announcement = {
 }
 const WORDS = 'member.down n2 (b) address=127.0.0.1:7002 by=n3(phi 8.5)'
 
-/** What was written as lines of JSON. */
 function written(): { readonly stream: Writable; readonly lines: () => Record<string, unknown>[] } {
   let text = ''
   const stream = new Writable({
@@ -70,15 +69,18 @@ const TOLD = [
 
 test.each<readonly [string, (stream: Writable) => Log | WinstonLogger]>([
   ['winston', byWinston],
-  ['its own', (stream) => openLog({ format: 'json', level: 'info', out: stream, err: stream })],
-])('lines of JSON have the same fields by %s', async (_, make) => {
+  [
+    'the built-in log',
+    (stream) => openLog({ format: 'json', level: 'info', out: stream, err: stream }),
+  ],
+])('JSON log lines have the standard fields with %s', async (_, make) => {
   const { stream, lines } = written()
   await tellAll(logOf(make(stream)))
   const time = expect.stringMatching(/^\d{4}-\d\d-\d\dT.*Z$/)
   expect(lines()).toEqual(TOLD.map((line) => ({ ...line, time })))
 })
 
-test('each of several agents that share a log says its messages under its own name', async () => {
+test('agents that share a log each write under their own name', async () => {
   const { stream, lines } = written()
   const shared = openLog({ format: 'json', level: 'info', out: stream, err: stream })
   const newcomer: Speaker = { name: 'n2', hostId: null }
@@ -106,14 +108,14 @@ test('pino adds its own time and level', async () => {
   expect(lines()).toEqual(expected)
 })
 
-test('a logger with the levels of syslog hears warnings by their name there', async () => {
+test('a logger with syslog levels gets "warning" instead of "warn"', async () => {
   const { stream, lines } = written()
   const logger = byWinston(stream, { levels: winston.config.syslog.levels })
   await tellAll(logOf(logger))
   expect(lines().map(({ level }) => level)).toEqual(['warning', 'info'])
 })
 
-test('a logger that throws does not end the step of the agent that logs', () => {
+test("a logger's exception is rethrown later and does not interrupt the agent", () => {
   const later: (() => void)[] = []
   const spy = jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((act) => later.push(act))
   const log = logOf({
@@ -128,7 +130,7 @@ test('a logger that throws does not end the step of the agent that logs', () => 
 })
 
 test.each([{}, 'text', null, { log: true }])(
-  '%j is no logger, and refused with a sentence',
+  '%j is rejected as a logger, with the supported kinds',
   (given) => {
     expect(() => logOf(given as unknown as Log)).toThrow(/winston.*pino/)
   },

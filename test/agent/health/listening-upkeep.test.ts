@@ -1,6 +1,6 @@
 /**
- * Each address of an agent is closed underneath it, as the system or a person may do: it says so, listens
- * there again, and is a finding for as long as it cannot.
+ * Closes an agent's listening sockets from outside. The agent must report that, reopen them, and
+ * raise a finding while it cannot.
  */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
@@ -58,7 +58,7 @@ interface Handle {
   close(): void
 }
 
-/** A socket that hears others: connections count what they wrote. */
+/** Matches listening sockets. Connections are excluded by their `bytesWritten` property. */
 function isHandle(value: unknown): value is Handle {
   const isObject = typeof value === 'object' && value !== null
   return isObject && 'address' in value && 'close' in value && !('bytesWritten' in value)
@@ -66,7 +66,10 @@ function isHandle(value: unknown): value is Handle {
 
 const Place = v.looseObject({ port: v.number() })
 
-/** Closes all sockets of this process that are bound to a port, as if somebody else had done it. */
+/**
+ * Closes all listening sockets of this process on a port, bypassing the agent. Returns their
+ * number.
+ */
 function closeUnderneath(port: number): number {
   const active: unknown = Reflect.get(process, '_getActiveHandles')
   const all: unknown = typeof active === 'function' ? Reflect.apply(active, process, []) : []
@@ -88,8 +91,8 @@ async function received(): Promise<number> {
   return Number(found?.[1])
 }
 
-test('UDP, TCP, the API and a Unix socket are opened again', async () => {
-  // HTTP has taken over from the socket that waited for the first to come.
+test('closed UDP, TCP, API and Unix sockets are reopened', async () => {
+  // The first request makes the HTTP server take over from the placeholder socket.
   await Promise.all([ask(near, '/livez'), ask(far, '/livez')])
   expect(closeUnderneath(portOf(far.address))).toBe(2)
   expect(closeUnderneath(portOf(far.api))).toBeGreaterThan(0)
@@ -105,7 +108,7 @@ test('UDP, TCP, the API and a Unix socket are opened again', async () => {
   await until(async () => (await received()) > before)
 })
 
-test('what cannot be opened is a finding until it can', async () => {
+test('a socket that cannot be reopened raises address.shut until it can', async () => {
   shut = []
   opened = []
   const findings = async (): Promise<boolean> =>
@@ -113,7 +116,7 @@ test('what cannot be opened is a finding until it can', async () => {
   renameSync(run, `${run}-away`)
   await until(findings)
   expect(await ask(far, '/v1/doctor')).toContain(`near: No longer listening on ${near.api} (`)
-  // The address that is shut may be the one at which the agent would be asked.
+  // The closed address may be the API itself, so the advice points to another host.
   expect(await ask(far, '/v1/doctor')).toContain('`murmur drain --check NODE` on another host')
   mkdirSync(run)
   await until(async () => !(await findings()))
@@ -121,7 +124,7 @@ test('what cannot be opened is a finding until it can', async () => {
   expect(await ask(near, '/livez')).toBe('{"alive":true}')
 })
 
-test('the finding ends too where the file of a socket is put back', async () => {
+test('address.shut also clears if the socket file is restored', async () => {
   const stands = jest.fn(() => true).mockReturnValueOnce(false)
   const post = { address: 'unix:api', stands, open: () => Promise.reject(new Error('taken')) }
   const said: string[] = []

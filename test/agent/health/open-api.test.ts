@@ -1,6 +1,6 @@
 /**
- * Where an agent's API may be reached: a new node does not open it to other hosts by accident, one
- * that did so before goes on, and a Unix socket is there for who may use its file.
+ * Tests API exposure: a new node needs an explicit setting to listen on all interfaces, existing
+ * nodes keep working, and Unix sockets are protected by file mode.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
@@ -50,7 +50,7 @@ function findings(of: Agent): readonly string[] {
   return findingsTold(of.node.view(of.now())).map(({ code, grave }) => `${code} ${grave}`)
 }
 
-/** As a murmur left it that did not remember this. */
+/** Makes the node manifest look like that of a version that did not store this field. */
 async function forget(): Promise<void> {
   const path = join(base, 'data', 'witness.json')
   const { openApi, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>
@@ -58,10 +58,10 @@ async function forget(): Promise<void> {
   await writeFile(path, JSON.stringify(rest))
 }
 
-test('a new node does not open its API to other hosts, unless that is asked for by name', async () => {
+test('a new node exposes its API to other hosts only with apiOpen', async () => {
   const refused = { code: 'api.open', next: expect.stringContaining('`apiOpen`') }
   await expect(start({ api: EVERYWHERE })).rejects.toMatchObject(refused)
-  // With a code after which no supervisor starts it again.
+  // Exit code 2 tells supervisors not to restart the agent.
   expect(exitCodeOf('api.open')).toBe(2)
   await start({})
   await stop()
@@ -76,17 +76,17 @@ test.each([
   { storage: 'engine.mjs' },
   { encryption: 'require' },
   { consul: EVERYWHERE },
-])('no supervisor starts an agent again whose settings cannot work: %j', async (given) => {
+])('the invalid settings %j exit with code 2, so supervisors do not restart', async (given) => {
   const code = await start(given).then(String, (error: unknown) => (error as OperatorError).code)
   expect(exitCodeOf(code)).toBe(2)
 })
 
-test('an agent that is to advertise a wildcard tells an address that it has, with that port', async () => {
+test('a wildcard advertise address is replaced by a real address with the same port', async () => {
   const { address } = await start({ advertise: '0.0.0.0:7000' })
   expect(address).toBe('127.0.0.1:7000')
 })
 
-test('one that did so before goes on with every start, and its doctor calls it grave', async () => {
+test('an existing node with an exposed API keeps starting, with a critical api.open finding', async () => {
   await start({})
   await stop()
   await forget()
@@ -98,7 +98,7 @@ test('one that did so before goes on with every start, and its doctor calls it g
   }
 })
 
-test('tokens that others can read on their way are named in the log, also those of Patroni', async () => {
+test('tokens over plain HTTP cause a warning for the API and the Consul listener', async () => {
   const tokensFile = join(base, 'tokens')
   await writeFile(tokensFile, `${newGrant('patroni', 'rows').line}\n`)
   const said: string[] = []
@@ -111,7 +111,7 @@ test('tokens that others can read on their way are named in the log, also those 
   ])
 })
 
-test('a Unix socket answers the command, for its own user and group', async () => {
+test('the CLI works over a Unix socket with mode 660', async () => {
   const path = join(base, 'api.sock')
   expect((await start({ api: `unix:${path}` })).api).toBe(`unix:${path}`)
   expect(((await stat(path)).mode & 0o777).toString(8)).toBe('660')
@@ -123,7 +123,7 @@ test('a Unix socket answers the command, for its own user and group', async () =
   expect(world.err.text).toContain('no such socket')
 })
 
-test('a lock is held through a Unix socket, whose connection a command inherits', async () => {
+test('murmur lock works over a Unix socket', async () => {
   const path = join(base, 'api.sock')
   const started = await start({ api: `unix:${path}`, expect: 1 })
   await until(() => started.node.status(started.now()).epoch !== null)
@@ -136,7 +136,7 @@ test('a lock is held through a Unix socket, whose connection a command inherits'
   expect(world.err.text).toBe('')
 })
 
-test('the socket of a process that was killed is taken over, and no other file is', async () => {
+test('a stale socket file is replaced, but a live socket or regular file is not', async () => {
   const path = join(base, 'api.sock')
   const living = createServer((client) => client.end()).listen(`${path}.first`)
   await once(living, 'listening')
@@ -153,7 +153,7 @@ test('the socket of a process that was killed is taken over, and no other file i
   await expect(start({ api: `unix:${missing}` })).rejects.toMatchObject({ code: 'socket.refused' })
 })
 
-test('a tokens file that only the port for Patroni uses is looked after like that of the API', async () => {
+test('an invalid tokens file is reported even if only the Consul listener uses it', async () => {
   const tokensFile = join(base, 'tokens')
   await writeFile(tokensFile, `${newGrant('patroni', 'rows').line}\n`)
   const started = await start({ api: 'off', consul: '127.0.0.1:0', tokensFile })

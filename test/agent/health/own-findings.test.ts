@@ -1,4 +1,4 @@
-/** What an agent finds wrong with itself reaches every doctor, until it is over. */
+/** Tests how an agent gossips findings about itself, so that the doctor on any node shows them. */
 import { advise, type AdvisedStep } from '../../../src/base/advice.js'
 import { expect, jest, test } from '@jest/globals'
 import { readSteps } from '../../../src/base/steps-text.js'
@@ -24,7 +24,7 @@ function told(value: Uint8Array | null, more: Partial<MemberView> = {}): Finding
   return findingsTold({ members: [member as MemberView] })
 }
 
-test('a finding is told once, with the name of its node, and taken back when it is over', () => {
+test("a finding is published once, shown with its node's name, and withdrawn when it clears", () => {
   jest.useFakeTimers()
   try {
     const values: (Uint8Array | null)[] = []
@@ -55,7 +55,7 @@ test('a finding is told once, with the name of its node, and taken back when it 
   }
 })
 
-test('what was repaired is told for a day, and what is not for as long as it lasts', () => {
+test('repaired corruption is reported for a day, and unrepaired corruption indefinitely', () => {
   jest.useFakeTimers()
   try {
     const values: (Uint8Array | null)[] = []
@@ -79,7 +79,7 @@ test('what was repaired is told for a day, and what is not for as long as it las
   }
 })
 
-test('a finding that the facts of programs leave no room for is told once they do', () => {
+test('a finding rejected by the metadata quota is published again later', () => {
   jest.useFakeTimers()
   try {
     const answers = ['its facts would be too long', undefined]
@@ -94,7 +94,7 @@ test('a finding that the facts of programs leave no room for is told once they d
   }
 })
 
-test('junk, and what those tell who are down or gone, is no finding', () => {
+test('malformed findings and those of down or removed nodes are ignored', () => {
   expect(told(Uint8Array.of(3, 9, 255))).toEqual([])
   const bytes = Uint8Array.of(1, 1, 97, 0, 1, 98, 1, 99)
   const found = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
@@ -103,7 +103,7 @@ test('junk, and what those tell who are down or gone, is no finding', () => {
   expect(told(bytes, { gone: 'removed' })).toEqual([])
 })
 
-test('a command is told whole, however long the sentence is', () => {
+test('a command at the end of long advice is not truncated', () => {
   const next = `${'Look at this first. '.repeat(20)}\`murmur replace n3 --by n9 --accept-data-loss\``
   const bytes = known(
     findingsFactBytes([{ code: 'node.outside', grave: false, what: '', next }]),
@@ -112,7 +112,7 @@ test('a command is told whole, however long the sentence is', () => {
   expect(told(bytes)).toMatchObject([{ next }])
 })
 
-test('steps are told as values once all agents of the ring read them, and as text before', () => {
+test('steps are gossiped as structured data from their feature level, and as text below it', () => {
   const steps: readonly AdvisedStep[] = [
     { do: 'start', nodes: ['n2'] },
     { do: 'replace', node: 'n2', tokens: 8, seeds: ['10.0.0.1:7946'], when: 'gone' },
@@ -163,15 +163,15 @@ test.each([FEATURE_LEVELS.findingSteps, FEATURE_LEVELS.findingEvidence])(
 
 test.each([
   ['of a later release', [{ do: 'teleport', node: 'n2' }]],
-  ['in a case of a later release', [{ do: 'stop', node: 'n2', when: 'it is Sunday' }]],
-  ['without what they need', [{ do: 'stop' }]],
-  ['with something else there', [{ do: 'run', argv: 'murmur remove n2' }]],
-  ['that are none', { do: 'stop', node: 'n2' }],
-])('steps %s are shown as text', (_, steps) => {
+  ['with a condition of a later release', [{ do: 'stop', node: 'n2', when: 'it is Sunday' }]],
+  ['with a missing field', [{ do: 'stop' }]],
+  ['with a field of the wrong type', [{ do: 'run', argv: 'murmur remove n2' }]],
+  ['that are not an array', { do: 'stop', node: 'n2' }],
+])('steps %s are not decoded, so the text is shown', (_, steps) => {
   expect(readSteps(JSON.stringify(steps))).toBeUndefined()
 })
 
-test('only a node that the ring refused is told to correct its settings', () => {
+test('only a node whose join was rejected is advised to correct its settings', () => {
   const first = (
     kind: 'ring.refused' | 'ring.withdrawn',
     steps?: readonly AdvisedStep[],
@@ -189,14 +189,14 @@ test('only a node that the ring refused is told to correct its settings', () => 
     return found[0]?.steps[0]
   }
   const corrected = first('ring.refused')
-  // What the ring asks for is not contradicted.
+  // Steps that come with the rejection take precedence.
   const asked: AdvisedStep = { do: 'run', argv: ['murmur', 'replace', 'n3'] }
   expect(first('ring.refused', [asked])).toEqual(asked)
   expect(corrected).toMatchObject({ do: 'mend' })
   expect(first('ring.withdrawn')).not.toEqual(corrected)
 })
 
-test('a node that is not wanted is forgotten by a command that can be typed as it stands', () => {
+test('the advice for a rejected join contains a complete murmur forget command', () => {
   const event = { kind: 'ring.refused', wish: 'join', reason: 'it cannot be' } as const
   const tell = jest.fn<(finding: Finding) => void>()
   reportRejection(event, 'a1b2', () => undefined, { tell, over: () => undefined })

@@ -1,4 +1,4 @@
-/** What keeps agents from reaching each other is named. */
+/** Tests the diagnosis of connectivity problems between agents. */
 import { describe, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
@@ -48,7 +48,7 @@ function scene(address: string, refutations = 0, about: Partial<MemberView> = {}
   return { reach, found, said, seeds, view, evidence, keys, own }
 }
 
-test('an agent on loopback whose seeds are elsewhere is told so, until they are not', async () => {
+test('bind.loopback is raised while an agent on loopback has remote seeds', async () => {
   const { reach, found, said } = scene('127.0.0.1:7946')
   reach.seeds(['127.0.0.2:7946'])
   expect([...found]).toEqual([])
@@ -56,22 +56,22 @@ test('an agent on loopback whose seeds are elsewhere is told so, until they are 
   reach.seeds(['10.0.0.2:7946'])
   expect([...found.keys()]).toEqual(['bind.loopback'])
   expect(said).toEqual([expect.stringMatching(/10\.0\.0\.2:7946 .* --bind 0\.0\.0\.0:/)])
-  // Its silence has no other cause.
+  // The loopback bind explains the silent seed, so no other finding is added.
   await reach.silent('10.0.0.2:7946')
   expect([...found.keys()]).toEqual(['bind.loopback'])
   reach.seeds([])
   expect([...found]).toEqual([])
 })
 
-test('a seed of IPv6 beside an agent of IPv4 is no matter of blocked ports', async () => {
+test('an IPv6 seed of an IPv4 agent is diagnosed as an address family mismatch', async () => {
   const { reach, found } = scene('10.0.0.1:8301')
   await reach.silent('[2001:db8::1]:7946')
   expect(found.get('udp.blocked')?.evidence).toMatchObject({ reason: 'ipv6-seed' })
-  // Others have its port among their seeds, and in their firewalls.
+  // The advice keeps the port, which is in the seed lists and firewalls of other nodes.
   expect(found.get('udp.blocked')?.next).toContain("--bind '[::]:8301'")
 })
 
-/** Somebody who listens, and says nothing. */
+/** Starts a TCP server that accepts connections and never responds. */
 async function listener(): Promise<{ address: string; close: () => void }> {
   const server = createServer((socket) => socket.on('error', () => undefined))
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -90,7 +90,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     return told
   }
 
-  test('is behind a closed port only where a connection was tried, and refused', async () => {
+  test('is reported as unreachable only if a test connection was refused', async () => {
     const untried = scene('127.0.0.2:7946', 3)
     expect(codes(untried)).toEqual(['member.suspected'])
     const told = await refuting({})
@@ -103,7 +103,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     ])
   })
 
-  test('answers late where it takes connections, and no port is blamed', async () => {
+  test('is reported as slow if it accepts connections', async () => {
     const { address, close } = await listener()
     const told = await refuting({ address })
     close()
@@ -112,7 +112,7 @@ describe('a member that refutes three suspicions in five minutes', () => {
     expect(told.said.join()).not.toMatch(/port/i)
   })
 
-  test('is left to say the cause itself where it stood still', async () => {
+  test('is not diagnosed if it reports its own process pauses', async () => {
     const next = 'Look at its host.'
     const finding = { code: 'node.stalled', grave: false, what: 'it stood still', next } as const
     const value = findingsFactBytes([finding]) ?? new Uint8Array()
@@ -120,14 +120,14 @@ describe('a member that refutes three suspicions in five minutes', () => {
     expect([codes(told), told.said]).toEqual([[], []])
   })
 
-  test('twice alone is no trouble', async () => {
+  test('is not reported after only two refutations', async () => {
     const few = scene('127.0.0.2:7946', 2)
     await few.reach.refuted('h3')
     expect([few.said, codes(few)]).toEqual([[], []])
   })
 })
 
-test('a seed that takes TCP and does not answer UDP is told with its port', async () => {
+test('a seed that accepts TCP but ignores UDP raises udp.blocked with its port', async () => {
   const { reach, found, said, seeds } = scene('127.0.0.1:7946')
   const { address, close } = await listener()
   const port = address.split(':')[1]
@@ -137,7 +137,7 @@ test('a seed that takes TCP and does not answer UDP is told with its port', asyn
   expect(said).toEqual([expect.stringContaining(`UDP port ${port}`)])
   expect(found.get('udp.blocked')?.evidence).toEqual({ seed: address, reason: 'no-udp-reply' })
   expect([...found.keys()]).toEqual(['udp.blocked'])
-  // Somebody else is up.
+  // Meeting a different node does not clear the finding.
   reach.met()
   expect([...found.keys()]).toEqual(['udp.blocked'])
   seeds.splice(0, 1, { address, state: 'joined' })
@@ -145,7 +145,7 @@ test('a seed that takes TCP and does not answer UDP is told with its port', asyn
   expect([...found]).toEqual([])
 })
 
-test('no port is blamed where a seed answers and is not taken in, or is this agent itself', async () => {
+test('udp.blocked is not raised if the seed responds or is this agent itself', async () => {
   const { reach, found, said, seeds, own } = scene('127.0.0.1:7946')
   const { address, close } = await listener()
   seeds.push({ address, state: 'trying', tries: 0 })
@@ -158,12 +158,12 @@ test('no port is blamed where a seed answers and is not taken in, or is this age
   expect([...found]).toEqual([])
   expect(said).toEqual([expect.stringContaining('resolves to this agent itself')])
   expect(reach.view().seeds).toMatchObject([{ leadsTo: 'self' }])
-  // The router leads nowhere by now.
+  // The address no longer leads anywhere.
   await reach.silent(address)
   expect(reach.view().seeds).toEqual(seeds)
 })
 
-test('a seed that was starting, and belongs to another ring, has no closed port', async () => {
+test('udp.blocked clears if the seed turns out to belong to another ring', async () => {
   const { reach, found, seeds } = scene('127.0.0.1:7946')
   const { address, close } = await listener()
   seeds.push({ address, state: 'trying' })
@@ -176,21 +176,24 @@ test('a seed that was starting, and belongs to another ring, has no closed port'
 })
 
 test.each([
-  ['a newcomer', 0, 'udp.blocked'],
+  ['a new node', 0, 'udp.blocked'],
   ['a member', 1, 'key.unknown'],
-])('%s without the keys of a silent seed says so', async (_, refutations, code) => {
-  const { reach, found, seeds } = scene('127.0.0.1:7946', refutations, {}, 'the seed')
-  const { address, close } = await listener()
-  seeds.push({ address, state: 'trying' })
-  await reach.silent(address)
-  close()
-  expect([...found.keys()]).toEqual([code])
-  seeds.splice(0, 1, { address, state: 'joined' })
-  reach.met()
-  expect([...found]).toEqual([])
-})
+])(
+  '%s that lacks the keys of a silent seed gets the matching finding',
+  async (_, refutations, code) => {
+    const { reach, found, seeds } = scene('127.0.0.1:7946', refutations, {}, 'the seed')
+    const { address, close } = await listener()
+    seeds.push({ address, state: 'trying' })
+    await reach.silent(address)
+    close()
+    expect([...found.keys()]).toEqual([code])
+    seeds.splice(0, 1, { address, state: 'joined' })
+    reach.met()
+    expect([...found]).toEqual([])
+  },
+)
 
-test('a silent seed of another cluster is no matter of ports or keys', async () => {
+test('a silent seed of another cluster raises only seed.foreign', async () => {
   const { reach, found, seeds } = scene('127.0.0.1:7946', 1, {}, 'another cluster')
   const { address, close } = await listener()
   seeds.push({ address, state: 'trying' })
@@ -199,7 +202,7 @@ test('a silent seed of another cluster is no matter of ports or keys', async () 
   expect([...found.keys()]).toEqual(['seed.foreign'])
 })
 
-test('two silent seeds have a finding each, which ends with the silence of its own seed', async () => {
+test('two silent seeds get separate findings that clear independently', async () => {
   const { reach, found, seeds, keys } = scene('127.0.0.1:7946', 1, {}, 'the seed')
   const [sealed, blocked] = [await listener(), await listener()]
   for (const { address } of [sealed, blocked]) seeds.push({ address, state: 'trying' })

@@ -1,4 +1,4 @@
-/** An agent that stands still again and again tells the others so, and takes it back. */
+/** Tests the node.stalled finding for repeated process pauses. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { stallsTold } from '../../../src/agent/health/stalls.js'
 import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
@@ -12,7 +12,7 @@ afterEach(() => {
   jest.useRealTimers()
 })
 
-test('three long stalls in five minutes are told, at most once a minute, and are over then', () => {
+test('three long pauses in five minutes raise node.stalled, which updates once a minute and then clears', () => {
   const said: object[] = []
   const found = new Map<FindingCode, Finding>()
   const stalls = stallsTold(

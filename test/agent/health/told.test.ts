@@ -1,4 +1,4 @@
-/** The parts of an agent that notice a trouble tell it as a finding, and that it is over. */
+/** Tests that the components of an agent raise and clear their findings. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,7 +27,10 @@ afterEach(() => rmSync(base, { recursive: true, force: true }))
 
 const silent = (): void => undefined
 
-/** Has a file changed, and looks whether the finding comes and goes with what is wrong in it. */
+/**
+ * Replaces the file with `wrong` (or removes it) and waits for the finding, then restores the file
+ * and waits for the finding to clear.
+ */
 async function spoilt(code: string, path: string, wrong: string | undefined): Promise<void> {
   const kept = `${path}.kept`
   renameSync(path, kept)
@@ -43,7 +46,7 @@ async function spoilt(code: string, path: string, wrong: string | undefined): Pr
   })
 }
 
-test('a tokens file with a line that is none', async () => {
+test('an invalid tokens file raises tokens.refused until it is fixed', async () => {
   const path = join(base, 'tokens')
   writeFileSync(path, newGrant('ann', 'read').line, { mode: 0o600 })
   const access = await openAccess(path, silent)
@@ -65,7 +68,7 @@ const surroundings = {
   ...{ view: () => view, ring: () => [] },
 }
 
-test('a peer with a key that this node lacks, until it has that key', async () => {
+test('a peer with an unknown key raises key.unknown until the key is added', async () => {
   const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
   const [path, theirs] = [join(base, 'ours'), join(base, 'theirs')]
   writeFileSync(path, one ?? '', { mode: 0o600 })
@@ -76,7 +79,7 @@ test('a peer with a key that this node lacks, until it has that key', async () =
   const peer = await Encryption.open({ ...given, keyring: theirs }, silent)
   encryption.begin({ ...surroundings, isPeer: () => true })
   try {
-    // Node warns of a leak where each of many agents has its own.
+    // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
     expect(process.listenerCount('SIGCONT')).toBe(listeners + 1)
     encryption.shield.open(peer.shield.seal(Buffer.from('hello')), '127.0.0.1:1')
     await until(() => found.has('key.unknown'))
@@ -89,7 +92,7 @@ test('a peer with a key that this node lacks, until it has that key', async () =
   }
 })
 
-test('a keyring that is gone', async () => {
+test('a missing keyring raises keyring.refused until it is restored', async () => {
   const path = join(base, 'ring')
   writeFileSync(path, `1 ${'1'.repeat(64)}\n`, { mode: 0o600 })
   const given = { keyring: path, encryption: 'require', cluster: 'c' } as const
@@ -102,7 +105,7 @@ test('a keyring that is gone', async () => {
   }
 })
 
-test('an engine that gives the first rows of a span alone', () => {
+test('an engine that truncates scans raises rows.engine', () => {
   const health = new RowsHealth(silent)
   health.begin(findings, () => Promise.resolve())
   health.cut()

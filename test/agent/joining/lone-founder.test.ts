@@ -1,4 +1,6 @@
-/** An agent with an empty data directory beside that of a former member. */
+/**
+ * Tests how an agent with an empty data directory detects the directory of a former member nearby.
+ */
 import { expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -15,9 +17,9 @@ async function listening(): Promise<readonly [Server, string]> {
   return [server, `127.0.0.1:${(server.address() as AddressInfo).port}`]
 }
 
-// A mounted disk cannot be moved, so what it held is moved into a folder of it.
+// A mount point cannot be renamed, so its old contents may be in a subdirectory.
 test.each(['old', 'new/away'])(
-  '%s shows a former member, but none of another cluster',
+  'a directory at %s is detected as a former member, unless it belongs to another cluster',
   async (old) => {
     const base = mkdtempSync(join(tmpdir(), 'murmur-lone-'))
     const [[member, other], [former, address]] = [await listening(), await listening()]
@@ -30,7 +32,7 @@ test.each(['old', 'new/away'])(
         memberBeside(configurationOf({ dataDir: join(base, 'new'), ...given }), address)
       expect(await beside({})).toMatchObject({ cluster: 'shop', address: other })
       expect(await beside({ cluster: 'blog' })).toBeUndefined()
-      // The agent that asks has the port of that member now, and answers there itself.
+      // The new agent has taken the other member's port, so a response there comes from itself.
       const successor = configurationOf({ dataDir: join(base, 'new') })
       expect(await memberBeside(successor, other)).toBeUndefined()
     } finally {

@@ -1,4 +1,7 @@
-/** Agents that are told little: the first of a cluster, those with its code, and copies of one program. */
+/**
+ * Tests the ways to start with minimal settings: --new, a join token, and automatic discovery of
+ * instances of the same application.
+ */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createFinding } from '../../../src/cluster/reports/finding.js'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
@@ -21,9 +24,8 @@ import { until } from '../../until.js'
 
 const [HOME, CWD] = [process.env['HOME'], process.cwd()]
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 let agents: Agent[] = []
-/** The warnings of all that were started. */
 let warnings: string[] = []
 const log: Log = {
   ...silentLog,
@@ -58,14 +60,14 @@ const keysOf = (name: string) => readKeyring(readFileSync(join(base, name, 'keyr
 const haveRingOf = (size: number): Promise<void> =>
   until(() => agents.every((agent) => agent.ring().members.length === size))
 
-test('a code brings in a copy that keeps nothing but the key', async () => {
+test('an ephemeral agent joins with a token and stores only the keyring', async () => {
   const first = await start({ ...own('a'), new: true })
   await start({ ...own('b'), ephemeral: true, join: await first.joinCode() })
   await haveRingOf(2)
   expect(readdirSync(join(base, 'b'))).toEqual(['keyring'])
 })
 
-test('the first host founds a sealed cluster, a code brings others in, and a new key ends it', async () => {
+test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotation revokes the token', async () => {
   const a = await start({ ...own('a'), new: true, cluster: 'orders' })
   const code = await a.joinCode()
   writeFileSync(join(base, 'code'), inviting(code, ['--kv']).join('\n'))
@@ -73,7 +75,7 @@ test('the first host founds a sealed cluster, a code brings others in, and a new
   await start({ ...own('c'), join: join(base, 'code') })
   await haveRingOf(3)
   expect(statSync(join(base, 'c/keyring')).mode & 0o777).toBe(0o600)
-  // The code was needed once.
+  // The token is needed only for the first start.
   await agents.pop()?.stop('drain')
   const c = await start(own('c'))
   await c.joined
@@ -94,16 +96,17 @@ test('the first host founds a sealed cluster, a code brings others in, and a new
   await haveRingOf(4)
 })
 
-test('a code never leads a node out of its ring, and no message repeats one that is not whole', async () => {
+test('a member rejects the token of another ring, and errors never echo a malformed token', async () => {
   const a = await start({ ...own('a'), new: true })
   const b = await start({ ...own('b'), new: true })
-  // A code has the id of a ring only once there is one.
+  // A token contains the ring ID only once the ring exists.
   await until(() => [a, b].every((each) => each.node.status(each.now()).epoch === 1))
   const code = await b.joinCode()
   const exchanged = newKey([1])
   await a.stop('now')
   await expect(start({ ...own('a'), join: code })).rejects.toMatchObject({ code: 'join.other' })
-  // Also once that cluster has exchanged its key: the next number is no later key of this one.
+  // This also holds after the other cluster has rotated its key: the higher key ID must not pass
+  // for a newer key of this ring.
   const later = joinCodeText({ ...known(readJoinCode(code), 'a code'), key: exchanged })
   await expect(start({ ...own('a'), join: later })).rejects.toMatchObject({ code: 'join.other' })
   expect(keysOf('a')).toHaveLength(1)
@@ -116,13 +119,13 @@ test('a code never leads a node out of its ring, and no message repeats one that
   })
 })
 
-test('a member that has lost its keyring does not start without, and a code of its ring has the key', async () => {
+test('a member that lost its keyring fails to start, and a token of its ring restores the key', async () => {
   const a = await start({ ...own('a'), new: true })
   const code = await a.joinCode()
   await start({ ...own('b'), join: code })
   await haveRingOf(2)
   const [key] = keysOf('a')
-  // It notes at the change of the ring whom it knows.
+  // The node manifest lists the other members after the ring change.
   const witness = join(base, 'b/witness.json')
   await until(() => existsSync(witness) && readFileSync(witness, 'utf8').includes('"others":["'))
   await agents.pop()?.stop('drain')
@@ -137,20 +140,20 @@ test('a member that has lost its keyring does not start without, and a code of i
   await until(() => a.node.status(a.now()).nodes.every(({ liveness }) => liveness === 'up'))
 })
 
-test('a member starts with the code in its settings after a recovery and an exchange of the key', async () => {
+test('a member starts with its old token after a recovery and a key rotation', async () => {
   const a = await start({ ...own('a'), new: true })
   await until(() => a.node.status(a.now()).epoch === 1)
   const code = known(readJoinCode(await a.joinCode()), 'a code')
   await a.stop('now')
   const exchanged = newKey([code.key.id])
   writeFileSync(join(base, 'a/keyring'), keyLine(exchanged))
-  // A recovery gives the ring another id.
+  // A recovery changes the ring ID.
   const former = joinCodeText({ ...code, ring: '0123456789abcdef' })
   await start({ ...own('a'), join: former })
   expect(keysOf('a')).toEqual([exchanged])
 })
 
-/** Leaves the data directory of a ring of one. */
+/** Creates the data directory of a single-node ring. */
 async function found(name: string, given = {}): Promise<void> {
   const agent = await start({ ...own(name), new: true, ...given })
   const witness = join(base, name, 'witness.json')
@@ -158,7 +161,7 @@ async function found(name: string, given = {}): Promise<void> {
   await agent.stop('now')
 }
 
-test('an only member that has lost its keyring makes a new key by --new, and else says that it has none', async () => {
+test('a sole member without its keyring creates a new key with --new, and otherwise warns', async () => {
   await found('a')
   rmSync(join(base, 'a/keyring'))
   await (await start({ ...own('a'), new: true })).stop('now')
@@ -171,7 +174,7 @@ test('an only member that has lost its keyring makes a new key by --new, and els
   ])
 })
 
-test('a member with --new says that it does not encrypt where its --keyring is not there', async () => {
+test('a member with --new warns if its --keyring file is missing', async () => {
   const keyring = join(base, 'keys')
   await found('a', { keyring })
   rmSync(keyring)
@@ -182,21 +185,24 @@ test('a member with --new says that it does not encrypt where its --keyring is n
 test.each([
   ['its own keyring', {}],
   ['a --keyring', { new: true, keyring: 'keys' }],
-])('a member that must encrypt and lacks %s ends as for a file that may come', async (_, given) => {
-  process.chdir(base)
-  await found('a', given)
-  const keyring = 'keyring' in given ? given.keyring : join(base, 'a/keyring')
-  renameSync(keyring, 'away')
-  const again = { ...own('a'), ...given, encryption: 'require' }
-  await expect(start(again)).rejects.toMatchObject({ code: 'keyring.missing' })
-  renameSync('away', keyring)
-  await start(again)
-  expect(warnings).toEqual([])
-})
+])(
+  'a member that requires encryption and lacks %s fails with keyring.missing',
+  async (_, given) => {
+    process.chdir(base)
+    await found('a', given)
+    const keyring = 'keyring' in given ? given.keyring : join(base, 'a/keyring')
+    renameSync(keyring, 'away')
+    const again = { ...own('a'), ...given, encryption: 'require' }
+    await expect(start(again)).rejects.toMatchObject({ code: 'keyring.missing' })
+    renameSync('away', keyring)
+    await start(again)
+    expect(warnings).toEqual([])
+  },
+)
 
 const otherCode = (): string => joinCodeText({ cluster: 'murmuration', seeds: [], key: newKey([]) })
 
-test('an agent that keeps nothing writes no key into the data directory of a node', async () => {
+test('an ephemeral agent writes no key into the data directory of another node', async () => {
   await found('a')
   const keys = keysOf('a')
   const refusal = { code: 'ephemeral.directory' }
@@ -208,14 +214,14 @@ test('an agent that keeps nothing writes no key into the data directory of a nod
   await start({ ...guest, dataDir: join(base, 'b'), join: otherCode() })
 })
 
-test('copies that keep nothing start at once with one code and one directory', async () => {
+test('ephemeral instances can start concurrently with one token and one directory', async () => {
   const copy = { ...own('a'), ephemeral: true, join: otherCode() }
   const started = await Promise.allSettled([start(copy), start(copy), start(copy)])
   expect(started.filter(({ status }) => status === 'rejected')).toEqual([])
   expect(readdirSync(join(base, 'a'))).toEqual(['keyring'])
 })
 
-test('the keys of a --keyring that a code replaces are kept beside it', async () => {
+test('a --keyring that a token replaces is backed up', async () => {
   const [keyring, key] = [join(base, 'keys'), newKey([])]
   writeFileSync(keyring, keyLine(key), { mode: 0o600 })
   await start({ ...own('a'), keyring, join: otherCode() })
@@ -224,7 +230,7 @@ test('the keys of a --keyring that a code replaces are kept beside it', async ()
   expect(readKeyring(readFileSync(kept, 'utf8')).keys).toEqual([key])
 })
 
-test('a code leaves a keyring as it is that has no room for its key', async () => {
+test('a token does not modify a keyring that is full', async () => {
   const keyring = join(base, 'keys')
   const text = Array.from({ length: 16 }, (_, i) => keyLine(newKey([i]))).join('\n')
   writeFileSync(keyring, text, { mode: 0o600 })
@@ -234,7 +240,7 @@ test('a code leaves a keyring as it is that has no room for its key', async () =
   expect(readFileSync(keyring, 'utf8')).toBe(text)
 })
 
-test('nobody is told to delete a keyring that may be that of another node', async () => {
+test('an ephemeral agent is not advised to delete a keyring that may be shared', async () => {
   const keyring = join(base, 'a/keyring')
   mkdirSync(join(base, 'a'), { mode: 0o700 })
   writeFileSync(keyring, keyLine(newKey([1])), { mode: 0o600 })
@@ -246,14 +252,14 @@ test('nobody is told to delete a keyring that may be that of another node', asyn
   ])
 })
 
-test('a --new that is refused leaves no key in a directory that was there', async () => {
+test('a rejected --new leaves no key in an existing directory', async () => {
   mkdirSync(join(base, 'a'), { mode: 0o700 })
   const refused = start({ ...own('a'), new: true, replace: 'b' })
   await expect(refused).rejects.toMatchObject({ code: 'new.replace' })
   expect(existsSync(join(base, 'a/keyring'))).toBe(false)
 })
 
-test('a node without a ring says that it does not take the key of a code, as it has a later one', async () => {
+test('a node without a ring warns that it ignores a token whose key is older than its own', async () => {
   const codeOf = (ids: number[]): string =>
     joinCodeText({ cluster: 'murmuration', seeds: [], key: newKey(ids) })
   await (await start({ ...own('a'), join: codeOf([1]) })).stop('now')
@@ -265,7 +271,7 @@ test('a node without a ring says that it does not take the key of a code, as it 
   expect(keysOf('a')).toEqual([readJoinCode(code)?.key])
 })
 
-test('--new does not take its own directory, which a release wrote without a ring, for an old one', async () => {
+test('--new accepts its own ringless directory from a released build without warning', async () => {
   const first = await start(own('a'))
   const file = join(base, 'a/witness.json')
   await until(() => existsSync(file))
@@ -275,7 +281,7 @@ test('--new does not take its own directory, which a release wrote without a rin
   expect(warnings).toEqual([])
 })
 
-test('--new does not open a member on loopback to all hosts, where its ring has no key', async () => {
+test('--new does not bind a member of an unencrypted ring to all interfaces', async () => {
   const bindOf = async (name: string): Promise<string> => {
     const way = await wayInOf(configurationOf({ dataDir: join(base, name), new: true }))
     return way.configuration.bind
@@ -291,7 +297,7 @@ test('--new does not open a member on loopback to all hosts, where its ring has 
     '0.0.0.0:7946',
     '0.0.0.0:7946',
   ])
-  // Released builds did not write whether they have a ring.
+  // Released builds did not record whether they have a ring.
   for (const name of ['keyless', 'ringless']) {
     const file = join(base, name, 'witness.json')
     writeFileSync(file, readFileSync(file, 'utf8').replace(/,"hasRing":\w+/, ''))
@@ -300,9 +306,9 @@ test('--new does not open a member on loopback to all hosts, where its ring has 
   expect(await bindOf('ringless')).toBe('0.0.0.0:7946')
 })
 
-test('copies of one program find each other, each with ports and a directory of its own', async () => {
+test('instances of one application discover each other, each with its own ports and directory', async () => {
   process.chdir(base)
-  // At once, and each told to found a ring of one.
+  // Both start concurrently with expect 1, and must still form a single ring.
   const [a, b] = await Promise.all([start({ expect: 1 }), start({ expect: 1 })])
   await Promise.all([a.joined, b.joined])
   await until(() => agents.every((agent) => agent.node.status(agent.now()).epoch === 2))
@@ -311,7 +317,7 @@ test('copies of one program find each other, each with ports and a directory of 
   await b.stop('drain')
   const again = await start({})
   expect(again.hostId).toBe(b.hostId)
-  // Of another name, or with an address, it is left alone.
+  // An agent with another cluster name or an explicit address is not discovered.
   const alone = await start({ cluster: 'other', dataDir: 'other' })
   await start({ bind: '127.0.0.1:0', dataDir: 'elsewhere' })
   await alone.joined
@@ -320,11 +326,11 @@ test('copies of one program find each other, each with ports and a directory of 
   expect(again.ring().members).toHaveLength(2)
 })
 
-test('a file that a killed copy has left is no neighbour, though its number lives on', async () => {
+test('the discovery file of a killed instance is removed although its PID was reused', async () => {
   process.chdir(base)
   const folder = join(base, '.murmur/neighbours')
   mkdirSync(folder, { recursive: true })
-  // Nobody listens at port 1, and the process with this number is another one.
+  // Nothing listens on port 1, and the PID belongs to an unrelated process.
   const gone = { cluster: 'murmuration', address: '127.0.0.1:1', pid: process.ppid, since: 1 }
   const program = realpathSync(process.argv[1] ?? '')
   writeFileSync(join(folder, '1.json'), JSON.stringify({ program, ...gone }))
@@ -333,7 +339,7 @@ test('a file that a killed copy has left is no neighbour, though its number live
   expect(existsSync(join(folder, '1.json'))).toBe(false)
 })
 
-test('an agent that does not get its directory tells no copy of itself, which would wait for it', async () => {
+test('an agent that cannot lock its directory writes no discovery file', async () => {
   await start(own('a'))
   const second = start({ dataDir: join(base, 'a') })
   await expect(second).rejects.toMatchObject({ code: 'data.locked' })
@@ -342,7 +348,7 @@ test('an agent that does not get its directory tells no copy of itself, which wo
   expect(existsSync(join(base, '.murmur'))).toBe(true)
 })
 
-test('MURMUR_API says whom to ask, and where to listen only where an agent can', async () => {
+test('MURMUR_API sets the listen address only if the agent can bind it', async () => {
   const a = await start({ ...own('a'), api: '127.0.0.1:0' })
   const free = '127.0.0.1:0'
   const begin = async (env: Record<string, string>, name: string): Promise<Agent> => {
@@ -362,7 +368,7 @@ test('MURMUR_API says whom to ask, and where to listen only where an agent can',
   await expect(taken).rejects.toThrow(`${a.api} (MURMUR_AGENT_API)`)
 })
 
-test('who wants a lock without a ring is told once what is missing', () => {
+test('lock requests without a ring log the cause only once', () => {
   jest.useFakeTimers()
   const said: string[] = []
   const finding = createFinding('ring.none', { silentSeed: { address: 'b:1' } }, ['Start b.'])

@@ -1,4 +1,4 @@
-/** Locks between real agents: one holder at a time, and a hand-over that nobody waits for. */
+/** Tests locks, leader election and run-once jobs between real agents. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { schedule, type TaskContext } from 'node-cron'
@@ -9,7 +9,7 @@ import { clearAfterEach, startAgent, startRing } from './ring.js'
 
 clearAfterEach()
 
-test('one agent of three leads, and when it is drained another one at once', async () => {
+test('one of three agents leads, and another takes over when it is drained', async () => {
   const agents = await startRing(3)
   const story: string[] = []
   let leading = 0
@@ -32,7 +32,7 @@ test('one agent of three leads, and when it is drained another one at once', asy
   expect(story[1]).not.toBe(story[0])
 })
 
-test('a holder that dies is followed once its lease has run out, by a higher token', async () => {
+test("a dead holder's lock passes on with a higher token after its lease expires", async () => {
   const [n1, n2] = await startRing(3)
   const held = await known(n1, 'n1').lock('doc:17', { note: 'editor' })
   const refused = known(n2, 'n2').lock('doc:17', { wait: 0 })
@@ -46,18 +46,18 @@ test('a holder that dies is followed once its lease has run out, by a higher tok
   expect(next.token).toBeGreaterThan(held.token)
 })
 
-test('an agent that starts again is not ready before it votes on locks', async () => {
+test('a restarted agent is not ready until it votes on locks', async () => {
   const [first] = await startRing(1)
   const ready = async (agent = first): Promise<unknown> =>
     (await fetch(`http://${agent?.api}/readyz`)).json()
   expect(await ready()).toEqual({ ready: true, reasons: [] })
   await first?.stop('drain')
-  // For a third of this time it does not.
+  // A restarted voter does not vote for a third of the lock TTL.
   const again = await startAgent('n1', { expect: 1, seeds: [], lockTtl: 60_000 })
   expect(await ready(again)).toMatchObject({ ready: false, reasons: [{ code: 'locks.quiet' }] })
 })
 
-test('an agent without a ring says how to found one', async () => {
+test('a lock request without a ring advises bootstrapping one', async () => {
   const agent = await startAgent('alone')
   await expect(agent.lock('a', { wait: 0 })).rejects.toMatchObject({
     code: 'lock.ring',
@@ -65,7 +65,7 @@ test('an agent without a ring says how to found one', async () => {
   })
 })
 
-test('of timers that every process has, each run happens in one process', async () => {
+test('a cron task scheduled on every agent runs on exactly one per tick', async () => {
   const agents = await startRing(3)
   const seconds = new Map<string, string[]>()
   const tasks = agents.map((agent) => {
@@ -79,20 +79,20 @@ test('of timers that every process has, each run happens in one process', async 
     task.on('execution:skipped', hear('skips'))
     return task
   })
-  // A process that stood still misses a second: only those count that all three decided on.
+  // A paused process may miss a tick, so count only ticks that all three agents handled.
   const decided = (): string[][] => [...seconds.values()].filter(({ length }) => length === 3)
   await until(() => decided().length === 3)
   for (const task of tasks) await task.destroy()
   for (const does of decided()) expect(does.sort()).toEqual(['runs', 'skips', 'skips'])
 })
 
-test('what every process calls at a time runs once, and goes on once its process has ended', async () => {
+test('once runs a job on one agent, and on another after that agent stops', async () => {
   let agents = await startRing(3)
   const done: string[] = []
   const call = (): Promise<unknown> =>
     Promise.all(agents.map((agent) => once(agent, 'report', () => done.push(agent.name), 60_000)))
   await call()
-  // A process whose clock is late finds the run taken.
+  // Late callers find that the job has already run.
   await call()
   expect(done).toHaveLength(1)
   const [ended] = agents.filter(({ name }) => name === done[0])
@@ -102,7 +102,7 @@ test('what every process calls at a time runs once, and goes on once its process
   expect(done).toHaveLength(2)
 })
 
-test('a run that takes long does not keep the next one from its turn', async () => {
+test('once releases its lock immediately if the job outlasts the interval', async () => {
   let isFree = false
   const release = (): Promise<void> => {
     isFree = true

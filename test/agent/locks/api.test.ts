@@ -1,4 +1,4 @@
-/** Locks over HTTP, of an agent that is a ring by itself. */
+/** Tests the HTTP API for locks on a single-node ring. */
 import { expect, test } from '@jest/globals'
 import { known } from '../../../src/base/assert.js'
 import type { Agent } from '../../../src/index.js'
@@ -18,7 +18,7 @@ async function ask({ api }: Agent, path: string, method = 'GET'): Promise<Answer
   return { status: response.status, body: text === '' ? null : JSON.parse(text) }
 }
 
-/** A stream of lines, without its signs of life. */
+/** Collects the lines of an NDJSON response, without heartbeats. */
 class Lines {
   readonly lines: unknown[] = []
   ended = false
@@ -28,13 +28,13 @@ class Lines {
     void this.read(`http://${api}${path}`, method).catch(() => (this.ended = true))
   }
 
-  /** What came n-th, once it has. */
+  /** Waits for the line with index `n` and returns it. */
   async at(n: number): Promise<unknown> {
     await until(() => this.lines.length > n)
     return this.lines[n]
   }
 
-  /** Breaks the connection, as a process that dies does. */
+  /** Drops the connection, as a crashed client would. */
   cut(): void {
     this.stop.abort()
   }
@@ -58,7 +58,7 @@ async function alone(): Promise<Agent> {
   return known(agent, 'an agent')
 }
 
-test('a stream holds a lock until it is given back, and the next in line has it at once', async () => {
+test('a stream holds a lock until it is released, and the next waiter gets it immediately', async () => {
   const agent = await alone()
   const first = new Lines(agent, '/v1/locks/doc%2F17?note=curl')
   const granted = { event: 'granted', name: 'doc/17', token: expect.any(Number), node: 'n1' }
@@ -88,7 +88,7 @@ test('a stream holds a lock until it is given back, and the next in line has it 
   expect(await ask(agent, giveBack, 'DELETE')).toMatchObject({ status: 404 })
 })
 
-test('a client that dies keeps its lock for two seconds: it may still be at work', async () => {
+test('the lock of a disconnected client is kept for a two-second grace period', async () => {
   const agent = await alone()
   const client = new Lines(agent, '/v1/locks/a')
   await client.at(0)
@@ -99,7 +99,7 @@ test('a client that dies keeps its lock for two seconds: it may still be at work
   expect(performance.now() - cutAt).toBeGreaterThan(1900)
 })
 
-test('a session holds many locks, and is told when the agent stops', async () => {
+test('a session holds several locks and is notified when the agent stops', async () => {
   const agent = await alone()
   const stream = new Lines(agent, '/v1/sessions')
   const { session } = (await stream.at(0)) as { session: string }
@@ -121,7 +121,7 @@ test('a session holds many locks, and is told when the agent stops', async () =>
   await stopping
 })
 
-test('who watches is told what is held, then what changes', async () => {
+test('a watcher receives the held locks, then the changes', async () => {
   const agent = await alone()
   const lock = await agent.lock('a')
   const watch = new Lines(agent, '/v1/locks?watch=true', 'GET')
@@ -131,7 +131,7 @@ test('who watches is told what is held, then what changes', async () => {
   watch.cut()
 })
 
-test('forgotten sessions are refused with a sentence, while others take locks', async () => {
+test('a session beyond the limit gives lock.full, and locks still work', async () => {
   const agent = await alone()
   const forgotten = Array.from({ length: 256 }, () => new Lines(agent, '/v1/sessions'))
   await Promise.all(forgotten.map((stream) => stream.at(0)))
@@ -144,7 +144,7 @@ test('forgotten sessions are refused with a sentence, while others take locks', 
   for (const stream of [...forgotten, other]) stream.cut()
 })
 
-test('names and numbers that cannot be are refused, and never repeated', async () => {
+test('invalid lock names and parameters give 400 and are not echoed', async () => {
   const agent = await alone()
   const paths = ['', '%1b%5b2J', 'a%c2%9bb', 'x'.repeat(300), 'a?wait=soon', 'a?wait=-1']
   for (const path of paths) {

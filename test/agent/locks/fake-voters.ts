@@ -1,4 +1,6 @@
-/** A node that grants locks at once, in the order of claims: what the host's side is held to. */
+/**
+ * A fake node that grants locks immediately, in request order, for testing the agent's lock layer.
+ */
 import type { LockCommand, LockEvent, Obstacle } from '../../../src/cluster/locks/lock-event.js'
 import type { Holder } from '../../../src/cluster/locks/lock.js'
 import type { LockHost } from '../../../src/agent/locks/locks.js'
@@ -12,13 +14,13 @@ export const holder: Holder = {
 export class FakeVoters implements LockHost {
   readonly commands: LockCommand[] = []
   readonly warnings: string[] = []
-  /** Why nothing is granted. */
+  /** If set, no lock is granted, for this reason. */
   obstacle: Obstacle | undefined
-  /** Why the agent is not in the ring that others have. */
+  /** If set, the reason why the agent cannot join an existing ring. */
   trouble: { readonly what: string; readonly next: string } | undefined
   hear: (event: LockEvent) => void = () => undefined
   private token = 0
-  /** Claims by name, the holder's first. */
+  /** The request IDs for each lock, with the holder first. */
   private readonly lines = new Map<string, number[]>()
 
   command(command: LockCommand): undefined {
@@ -50,7 +52,7 @@ export class FakeVoters implements LockHost {
     this.warnings.push(text)
   }
 
-  /** The lease of whoever holds it runs out. */
+  /** Expires the lease of the current holder. */
   lose(name: string): void {
     const [claim, ...others] = this.lines.get(name) ?? []
     if (claim === undefined) return
@@ -58,7 +60,7 @@ export class FakeVoters implements LockHost {
     this.next(name, others)
   }
 
-  /** Claims that wait or hold. */
+  /** The number of requests that hold or wait for a lock. */
   get open(): number {
     return [...this.lines.values()].flat().length
   }

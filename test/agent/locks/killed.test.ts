@@ -1,4 +1,4 @@
-/** A program that dies with its agent, and whose locks nobody has to wait for. */
+/** Tests that the locks of a killed application are released without waiting for the lease. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +13,7 @@ import { clearAfterEach, startAgent } from './ring.js'
 beforeAll(buildLibrary)
 clearAfterEach()
 
-/** Without a word its locks would last for more than this, and up to a minute. */
+/** Without the release on exit, the locks would last between this and 60 s. */
 const LEASE = 45_000
 
 const PROGRAM = `
@@ -26,7 +26,7 @@ const PROGRAM = `
 `
 
 test.each(['with', 'without'])(
-  'a program that is killed has no locks any more, %s bash',
+  'the locks of a killed application are released early, %s bash',
   async (has) => {
     const n1 = await startAgent('n1', { expect: 3 })
     const n2 = await startAgent('n2', { expect: 3 })
@@ -51,18 +51,18 @@ test.each(['with', 'without'])(
   },
 )
 
-/** Whether a shell waits for the end of this process. */
+/** Returns whether a child shell is waiting to release the locks when this process exits. */
 function isWatched(): boolean {
   return spawnSync('pgrep', ['-P', String(process.pid), '-f', 'read -r line']).status === 0
 }
 
-test('nobody tells of its end where its locks are to outlast it', async () => {
+test('no exit watcher runs with keepLocks', async () => {
   const agent = await startAgent('n1', { expect: 1, keepLocks: true })
   await agent.lock('own')
   expect(isWatched()).toBe(false)
 })
 
-test('nobody tells of its end once a client has a lock: the work of that may go on', async () => {
+test('the exit watcher stops once an API client holds a lock, because that client may outlive the agent', async () => {
   const agent = await startAgent('n1', { expect: 1 })
   await agent.lock('own')
   await until(isWatched)

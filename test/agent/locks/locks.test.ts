@@ -1,4 +1,4 @@
-/** The host's side of locks over a node that grants them at once. */
+/** Tests the agent's lock API against fake voters that grant immediately. */
 import { beforeEach, expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { lead } from '../../../src/agent/locks/lead.js'
@@ -12,12 +12,12 @@ let locks = new AgentLocks(voters)
 
 beforeEach(() => {
   const host = new AgentLocks((voters = new FakeVoters()))
-  // What an earlier test gave back may be told while the next one runs.
+  // Bound to this instance, because releases from the previous test may still arrive.
   voters.hear = (event) => host.hear(event)
   locks = host
 })
 
-/** What it rejects with. */
+/** Returns the rejection reason, or 'granted' if the promise resolves. */
 async function refusal(promise: Promise<unknown>): Promise<unknown> {
   return promise.then(
     () => 'granted',
@@ -25,7 +25,7 @@ async function refusal(promise: Promise<unknown>): Promise<unknown> {
   )
 }
 
-test('a thousand locks taken side by side are one command, and so is giving them back', async () => {
+test('1,000 concurrent acquisitions are batched into one command, and so are their releases', async () => {
   const names = Array.from({ length: 1000 }, (_, i) => `doc:${i}`)
   const held = await Promise.all(names.map((name) => locks.lock(name)))
   expect(held.map(({ name }) => name)).toEqual(names)
@@ -34,12 +34,12 @@ test('a thousand locks taken side by side are one command, and so is giving them
   expect(voters.open).toBe(0)
 })
 
-test('more are several commands, so that each fits into a step of a recording', async () => {
+test('more than 2,048 acquisitions are split, so that each command fits into a recording step', async () => {
   await Promise.all(Array.from({ length: 2049 }, (_, i) => locks.lock(`doc:${i}`)))
   expect(voters.commands.map((each) => 'claims' in each && each.claims.length)).toEqual([2048, 1])
 })
 
-test('a lock is given back where its block ends, and its signal aborts first', async () => {
+test('await using releases the lock and aborts its signal', async () => {
   let signal: AbortSignal | undefined
   {
     await using lock = await locks.lock('a')
@@ -51,7 +51,7 @@ test('a lock is given back where its block ends, and its signal aborts first', a
   expect(next.token).toBe(2)
 })
 
-test('who tries is told at once who holds it, and who waits once its time is over', async () => {
+test('a request for a held lock fails with the holder, immediately or after its timeout', async () => {
   await locks.lock('a')
   const held = { code: 'lock.held', waiting: true, holder: { name: '00000000', note: 'pid 7' } }
   expect(await refusal(locks.lock('a', { wait: 0 }))).toMatchObject(held)
@@ -62,7 +62,7 @@ test('who tries is told at once who holds it, and who waits once its time is ove
   await until(() => voters.open === 1)
 })
 
-test('what a caller throws when it is told why it waits does not end the step of the node', async () => {
+test('an exception from onWaiting is rethrown later and does not interrupt the node', async () => {
   await locks.lock('a')
   const later: (() => void)[] = []
   const spy = jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((act) => later.push(act))
@@ -77,21 +77,21 @@ test('what a caller throws when it is told why it waits does not end the step of
   expect((await next).token).toBe(2)
 })
 
-test('whose time is over is told who has the lock by then, wherever in line it stood', async () => {
+test('a waiter that times out gets the current holder, regardless of its queue position', async () => {
   await locks.lock('a')
   const next = locks.lock('a', { wait: 10_000 })
   const change = (): void => {
     const value = { token: 2, holder: { ...holder, note: 'another' } }
     voters.hear({ kind: 'lock.waiting', claim: 2, name: 'a', why: 'held', value })
   }
-  // The node tells of a new holder only those who are next in line.
+  // The node reports a new holder only to the first waiter in the queue.
   const last = locks.lock('a', { wait: 100, onWaiting: change })
   expect(await refusal(last)).toMatchObject({ code: 'lock.held', holder: { note: 'another' } })
   voters.lose('a')
   await next
 })
 
-test('waiting ends with its signal, and a lock that is held does not', async () => {
+test('an abort signal cancels waiting but does not release a held lock', async () => {
   const stop = new AbortController()
   const { signal } = stop
   const lock = await locks.lock('a', { signal })
@@ -102,7 +102,7 @@ test('waiting ends with its signal, and a lock that is held does not', async () 
   expect(await refusal(locks.lock('b', { signal }))).toBe('enough')
 })
 
-test('a lock that is lost aborts its signal, and needs no giving back', async () => {
+test('a lost lock aborts its signal, and releasing it sends no command', async () => {
   const lock = await locks.lock('a')
   voters.lose('a')
   expect(lock.signal.reason).toMatchObject({ code: 'lock.lost' })
@@ -110,14 +110,14 @@ test('a lock that is lost aborts its signal, and needs no giving back', async ()
   expect(voters.commands).toHaveLength(1)
 })
 
-test('without a ring the way to one is told', async () => {
+test('without a ring, the error advises bootstrapping one', async () => {
   voters.obstacle = 'ring'
   const error = await refusal(locks.lock('a', { wait: 0 }))
   expect(error).toMatchObject({ code: 'lock.ring', waiting: false })
   expect(error).toMatchObject({ next: expect.stringContaining('murmur cluster bootstrap') })
 })
 
-test('beside a ring that cannot be joined, no second one is advised', async () => {
+test('if a ring exists but cannot be joined, the error does not advise bootstrapping', async () => {
   voters.obstacle = 'ring'
   const next = 'Start n2 again.'
   voters.trouble = { what: 'n1 has a ring, and this agent cannot join it', next }
@@ -127,7 +127,7 @@ test('beside a ring that cannot be joined, no second one is advised', async () =
 })
 
 test.each(['', 'x'.repeat(1024 * 1024), '\u001b[2J', 'a\u009bb', '\ud800'])(
-  'a name that cannot be is refused without repeating it (%#)',
+  'an invalid lock name is rejected without being echoed (%#)',
   async (name) => {
     const error = await refusal(locks.lock(name))
     expect(error).toMatchObject({ code: 'lock.name' })
@@ -135,13 +135,13 @@ test.each(['', 'x'.repeat(1024 * 1024), '\u001b[2J', 'a\u009bb', '\ud800'])(
   },
 )
 
-test('notes are cut to what fits, and cannot forge a line', async () => {
+test('notes are truncated and stripped of control characters', async () => {
   await locks.lock('a', { note: `\u001b[2J\n${'ü'.repeat(500)}` })
   const note = ` [2J ${'ü'.repeat(97)}`
   expect(voters.commands).toMatchObject([{ claims: [{ note }] }])
 })
 
-test('who leads does so again after a loss, once its work has ended', async () => {
+test('lead runs again after a lost lock, once the previous run has ended', async () => {
   const stop = new AbortController()
   const story: string[] = []
   const leads = lead(
@@ -165,7 +165,7 @@ test('who leads does so again after a loss, once its work has ended', async () =
   expect(voters.open).toBe(0)
 })
 
-test('who has led gives others a turn before it does so again', async () => {
+test('lead lets other waiters go first before it runs again', async () => {
   const stop = new AbortController()
   let times = 0
   const leads = lead(
@@ -184,7 +184,7 @@ test('who has led gives others a turn before it does so again', async () => {
   expect(times).toBe(1)
 })
 
-test('an error of whoever leads is told to the caller, after the lock was given back', async () => {
+test('lead releases the lock and rethrows if the callback throws', async () => {
   const failed = lead(locks, 'a', () => {
     throw new Error('no disk')
   })
@@ -192,7 +192,7 @@ test('an error of whoever leads is told to the caller, after the lock was given 
   expect(voters.open).toBe(0)
 })
 
-test('an agent that stops lets work end before others begin', async () => {
+test("shutdown lets the leader's work end before the locks are released", async () => {
   const story: string[] = []
   const leads = lead(locks, 'a', async ({ signal }) => {
     await new Promise((resolve) => signal.addEventListener('abort', resolve))
@@ -209,7 +209,8 @@ test('an agent that stops lets work end before others begin', async () => {
   await leads
   expect(story).toEqual(['ended', 'others may begin'])
   expect(voters.commands.at(-1)).toEqual({ kind: 'lock.end' })
-  // Also the lock whose holder did not end in time (the second): the voters acknowledge that.
+  // Request 2, whose holder did not finish in time, is released explicitly too, so that the voters
+  // acknowledge it.
   const released = voters.commands.flatMap((each) =>
     each.kind === 'lock.release' ? each.claims : [],
   )
@@ -217,7 +218,7 @@ test('an agent that stops lets work end before others begin', async () => {
   expect(await refusal(locks.lock('c'))).toMatchObject({ code: 'lock.closed' })
 })
 
-test('no time is left of a lock that an agent has given to others at its end', async () => {
+test('a lock released at shutdown has no lease time left', async () => {
   const lock = await locks.lock('rooms/0')
   jest.useFakeTimers()
   await Promise.all([locks.end(), jest.runAllTimersAsync()])
@@ -226,7 +227,7 @@ test('no time is left of a lock that an agent has given to others at its end', a
   expect(lock.left()).toBeLessThanOrEqual(0)
 })
 
-test('who waits for ever does so for longer than a timer runs', async () => {
+test('an infinite wait outlasts the maximum timer delay', async () => {
   const first = await locks.lock('a')
   jest.useFakeTimers()
   const second = refusal(locks.lock('a', { wait: Infinity }))
@@ -236,7 +237,7 @@ test('who waits for ever does so for longer than a timer runs', async () => {
   expect(await second).toBe('granted')
 })
 
-test('a question that the node has no room for does not blame the ring', async () => {
+test('a read rejected by an overloaded node is not reported as a missing ring', async () => {
   jest.spyOn(locks.host, 'command').mockReturnValue('too many requests')
   expect(await locks.read('text', 0, false)).toMatchObject({ why: 'majority' })
 })

@@ -1,4 +1,4 @@
-/** What clients are told of more locks than one answer or one watching program sees. */
+/** Tests listing and watching more locks than fit into one page or one watch. */
 import { expect, test } from '@jest/globals'
 import { EventEmitter } from 'node:events'
 import { lockReportHandlers, WATCHED_LOCKS } from '../../../src/agent/api/lock-reports.js'
@@ -7,7 +7,7 @@ import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { until } from '../../until.js'
 import { founders, idOf } from '../../cluster/fixture.js'
 
-/** Locks by name, each with the number of the node that holds it; as the voters would list them. */
+/** Fakes the lock listing. `held` maps each lock name to the number of the node that holds it. */
 function voters(held: Map<string, number>) {
   const asked = { times: 0 }
   const list = (after: string, _: string, most: number) => {
@@ -33,7 +33,7 @@ const named = (first: string, count: number): string[] =>
 const question = (query: object, response: object = {}) =>
   ({ query, request: { method: 'GET' }, response }) as unknown as Asked<'GET /v1/locks'>
 
-test('the locks of one holder are found in few questions, in pages', async () => {
+test('listing the locks of one holder is paginated and needs few voter queries', async () => {
   const held = new Map(named('a', 1001).map((name) => [name, 1]))
   held.delete('a000500')
   held.delete('a000501')
@@ -49,7 +49,7 @@ test('the locks of one holder are found in few questions, in pages', async () =>
   expect(rest).toMatchObject({ body: { locks: [{ name: 'c2' }], next: null } })
 })
 
-test('a lock that falls out of sight is not told to be free', async () => {
+test('a lock that drops out of the watch window is not reported as free', async () => {
   const held = new Map(named('b', WATCHED_LOCKS).map((name) => [name, 1]))
   const { locks } = voters(held)
   const { handlers, close } = lockReportHandlers({ locks } as ApiSources)
@@ -66,7 +66,7 @@ test('a lock that falls out of sight is not told to be free', async () => {
   held.set('a', 1)
   await until(() => said.length === 2)
   expect(said[1]).toMatchObject({ held: [{ name: 'a' }], free: [] })
-  // It is in sight again, and given back in the same second.
+  // The last lock re-enters the window and is released within the same poll.
   held.delete('a')
   held.delete(named('b', WATCHED_LOCKS).at(-1) ?? '')
   await until(() => said.length === 3)

@@ -1,4 +1,4 @@
-/** Agents that found a ring for the locks of a test. */
+/** Helpers for starting real agents and rings in lock and channel tests. */
 import { afterEach, beforeEach } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -13,10 +13,10 @@ import {
 import { until } from '../../until.js'
 
 let base = ''
-/** Those started and perhaps not stopped. */
+/** The agents to stop after each test. */
 let agents: Agent[] = []
 
-/** Each test of the file has a place of its own, and its agents end with it. */
+/** Registers hooks that give each test its own directory and stop its agents afterwards. */
 export function clearAfterEach(): void {
   beforeEach(async () => {
     base = await mkdtemp(join(tmpdir(), 'murmur-locks-'))
@@ -28,7 +28,7 @@ export function clearAfterEach(): void {
   })
 }
 
-/** The agents of the test, in the order of their start. */
+/** Returns the agents of the current test in start order. */
 export function started(): readonly Agent[] {
   return agents
 }
@@ -47,7 +47,7 @@ export async function startAgent(
   return agent
 }
 
-/** So many agents that have agreed on a ring. */
+/** Starts `count` agents and waits until they have bootstrapped a ring. */
 export async function startRing(count: number): Promise<readonly Agent[]> {
   for (let i = 1; i <= count; i++) await startAgent(`n${i}`, { expect: count })
   await until(() => agents.every((agent) => agent.node.status(agent.now()).epoch !== null))

@@ -1,6 +1,6 @@
 /**
- * Several agents that share groups, without agents: one ring, facts that all know at once, and
- * locks that are kept in one place. It judges whether a part ever has two owners.
+ * An in-memory cluster for testing shard groups, with one shared ring, instant gossip and a central
+ * lock table. It records any shard that has two owners.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address } from '../../../src/base/machine.js'
@@ -26,7 +26,7 @@ interface Claim {
 
 interface Register {
   token: number
-  /** Who has it, and how it is taken away. */
+  /** The holder, and the controller that signals the loss of its lock. */
   holder: { readonly by: string; readonly lose: AbortController } | undefined
   readonly line: Claim[]
 }
@@ -39,29 +39,31 @@ interface Citizen {
 
 export class Town {
   readonly citizens = new Map<string, Citizen>()
-  /** By GROUP/PART, who has it between `start` and `stop`; more than one is what must never be. */
+  /**
+   * The agents between `start` and `stop` of each shard, keyed by GROUP/SHARD. More than one is a
+   * safety violation.
+   */
   readonly owners = new Map<string, Set<string>>()
-  /** Parts that had two owners, with their names. */
+  /** One entry for each time a shard had two owners. */
   readonly clashes: string[] = []
-  /** Tokens of each part in the order of its owners. */
+  /** The fencing tokens of each shard's successive owners. */
   readonly tokens = new Map<string, number[]>()
-  /** Locks asked for since the beginning. */
   asked = 0
   readonly warnings: string[] = []
-  /** They hear, and never answer. */
+  /** Agents whose RPCs time out. */
   readonly silent = new Set<string>()
-  /** They are held for down, and still in the table. */
+  /** Agents that are marked down but are still members. */
   readonly down = new Set<string>()
-  /** How long until others may have the locks that are held. */
+  /** The remaining lease that every granted lock reports. */
   left = Infinity
   /** The feature level of the ring. */
   features = FEATURES
-  /** Nobody hears of others. */
+  /** If true, each agent sees only its own metadata. */
   deaf = false
   private readonly registers = new Map<string, Register>()
   private ring = Ring.of([])
 
-  /** Another agent, which is in the ring at once. */
+  /** Adds an agent, which is in the ring immediately. */
   add(hostId: string): Shares {
     const facts = new Map<string, Uint8Array>()
     const listeners = new Set<(said: Announcement) => void>()
@@ -111,7 +113,7 @@ export class Town {
     return shares
   }
 
-  /** Takes part, and is judged. */
+  /** Joins a shard group, with callbacks wrapped to track ownership. */
   share(hostId: string, group: string, options: ShareOptions): Share {
     const { shares } = known(this.citizens.get(hostId), hostId)
     return shares.share(group, {
@@ -122,14 +124,15 @@ export class Town {
       },
       stop: async (part) => {
         await options.stop?.(part)
-        // Whoever is let in before this has ended is seen.
+        // Stays an owner for one more tick, to catch a successor that starts before `stop` has
+        // finished.
         await new Promise((resolve) => setImmediate(resolve))
         this.owners.get(`${group}/${part}`)?.delete(hostId)
       },
     })
   }
 
-  /** Its process is gone: its locks are free once their time is over. */
+  /** Simulates a crash. The agent's locks stay held until `expire` is called. */
   kill(hostId: string): void {
     this.citizens.delete(hostId)
     for (const owners of this.owners.values()) owners.delete(hostId)
@@ -137,21 +140,21 @@ export class Town {
     this.place()
   }
 
-  /** The sessions of those who are gone run out. */
+  /** Releases the locks of all killed agents. */
   expire(): void {
     for (const register of this.registers.values())
       if (register.holder !== undefined && !this.citizens.has(register.holder.by))
         this.free(register)
   }
 
-  /** An agent loses a lock, as after a silence of the voters. */
+  /** Makes the holder lose the lock, as if it could not reach the voters. */
   lose(name: string): void {
     const register = known(this.registers.get(name), name)
     register.holder?.lose.abort(new LockError('lock.lost', 'its lease ran out'))
     this.free(register)
   }
 
-  /** Makes all look anew. */
+  /** Makes every agent recompute its shard assignment. */
   tellAll(): void {
     this.tell('ring.changed', {})
   }
@@ -165,7 +168,7 @@ export class Town {
     this.tellAll()
   }
 
-  /** @param only whom alone; all hear it by default */
+  /** @param only the one agent to notify; by default all are notified */
   tell(event: string, details: Announcement['details'], only?: string): void {
     const said = {
       id: '',

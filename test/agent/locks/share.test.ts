@@ -1,4 +1,4 @@
-/** What a program in a group sees: parts that come and go, and questions that find their owner. */
+/** Tests shard groups from the application's point of view: shard handover and request routing. */
 import { expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { known } from '../../../src/base/assert.js'
@@ -17,7 +17,7 @@ const KEYS = Array.from({ length: 50 }, (_, i) => `room ${i}`)
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-/** Takes part, and answers with its name. */
+/** Adds an agent to the group. Its replies contain its name. */
 function join(town: Town, hostId: string, options: Partial<ShareOptions> = {}): Share {
   town.add(hostId)
   const answer = (_part: number, key: string, asked: Uint8Array): Uint8Array =>
@@ -25,14 +25,14 @@ function join(town: Town, hostId: string, options: Partial<ShareOptions> = {}): 
   return town.share(hostId, 'rooms', { parts: PARTS, answer, ...options })
 }
 
-/** All parts are owned, each by one, and everybody has some. */
+/** Returns whether every shard has exactly one owner and every member owns some. */
 function isWhole(...shares: readonly Share[]): boolean {
   const own = shares.flatMap((share) => share.own)
   const each = shares.every((share) => share.own.length > 0)
   return each && own.length === PARTS && new Set(own).size === PARTS
 }
 
-test('who joins takes over what is to be its own, and no part ever has two owners', async () => {
+test('a new member takes over an equal share, and no shard ever has two owners', async () => {
   const town = new Town()
   const [a, b, c] = [join(town, 'a'), join(town, 'b'), join(town, 'c')]
   await until(() => isWhole(a, b, c))
@@ -42,13 +42,13 @@ test('who joins takes over what is to be its own, and no part ever has two owner
   expect([a, b, c, d].map((share) => share.own.length)).toEqual([64, 64, 64, 64])
   expect(town.clashes).toEqual([])
   expect(town.warnings).toEqual([])
-  // Who waits for nothing asks for nothing.
+  // A stable group makes no further lock requests.
   const asked = town.asked
   await new Promise((resolve) => setTimeout(resolve, 50))
   expect(town.asked).toBe(asked)
 })
 
-test('an upgrade of the ring hands parts over, one agent after the other hearing of it', async () => {
+test('a feature level upgrade rebalances shards safely although agents learn of it at different times', async () => {
   const town = new Town()
   town.features = FEATURE_LEVELS.evenShards - 1
   const all = [join(town, 'a'), join(town, 'b'), join(town, 'c')]
@@ -62,12 +62,12 @@ test('an upgrade of the ring hands parts over, one agent after the other hearing
   }
   await until(() => isWhole(...all) && all.every(({ own }) => own.length <= 86))
   expect(town.clashes).toEqual([])
-  // Each owner began after the one before, with a higher token.
+  // The fencing token increases with each new owner.
   for (const tokens of town.tokens.values())
     expect(tokens).toEqual([...tokens].sort((one, other) => one - other))
 })
 
-test('parts of the dead go on elsewhere once their locks are free, with higher tokens', async () => {
+test('the shards of a dead member move with higher tokens once its locks expire', async () => {
   const town = new Town()
   const [a, b] = [join(town, 'a'), join(town, 'b')]
   await until(() => isWhole(a, b))
@@ -82,7 +82,7 @@ test('parts of the dead go on elsewhere once their locks are free, with higher t
   expect(town.clashes).toEqual([])
 })
 
-test('who leaves ends its work first, and hands all over', async () => {
+test('close stops all shards and hands them over', async () => {
   const town = new Town()
   const ended: number[] = []
   const a = join(town, 'a')
@@ -96,7 +96,7 @@ test('who leaves ends its work first, and hands all over', async () => {
   await expect(b.ask('x', bytesOf('y'))).rejects.toMatchObject({ code: 'share.closed' })
 })
 
-test('an agent that stops waits for a group that the program is leaving already', async () => {
+test('agent shutdown waits for a group that is already closing', async () => {
   const town = new Town()
   const [begun, saved] = [deferred<undefined>(), deferred<undefined>()]
   const seen: string[] = []
@@ -117,10 +117,10 @@ test('an agent that stops waits for a group that the program is leaving already'
   expect(seen).toEqual(['saved', 'closed'])
 })
 
-test('whoever is asked, the owner answers', async () => {
+test('a request from any member is handled by the owner of the key', async () => {
   const town = new Town()
   const shares = [join(town, 'a'), join(town, 'b'), join(town, 'c')]
-  // Nobody has started yet: questions wait.
+  // No shard has started yet, so the first requests have to wait.
   for (const key of KEYS) {
     const answers = await Promise.all(shares.map((share) => share.ask(key, bytesOf('hi'))))
     const owner = known(shares[0]?.owner(key), key).hostId
@@ -128,7 +128,7 @@ test('whoever is asked, the owner answers', async () => {
   }
 })
 
-test('a question that is under way ends before its part goes, and the next goes along', async () => {
+test('a request in flight completes before the handover, and later requests go to the new owner', async () => {
   const town = new Town()
   const slow = deferred<Uint8Array>()
   const seen: string[] = []
@@ -158,7 +158,7 @@ test('a question that is under way ends before its part goes, and the next goes 
   expect(town.clashes).toEqual([])
 })
 
-/** a, and a key that b owns. */
+/** Creates members a and b, and returns a with a key that b owns. */
 async function askerAndOwner() {
   const town = new Town()
   const [a, b] = [join(town, 'a'), join(town, 'b')]
@@ -170,7 +170,7 @@ async function askerAndOwner() {
   return { town, a, key }
 }
 
-test('a question to one that stands still goes on once it is held for down', async () => {
+test('a request to a hung owner is retried when it is marked down, but only if repeatable', async () => {
   const { town, a, key } = await askerAndOwner()
   town.silent.add('b')
   const repeated = a.ask(key, bytesOf('1'), { repeatable: true })
@@ -181,9 +181,9 @@ test('a question to one that stands still goes on once it is held for down', asy
   expect(textOf(await repeated)).toBe(`a has ${key}: 1`)
 })
 
-test('nobody is asked who is known to be down, though others still take it for the owner', async () => {
+test('no request is sent to an owner that is known to be down', async () => {
   const { town, a, key } = await askerAndOwner()
-  // No event follows that would give up a question to it.
+  // No member.down event follows that could abort a request to b.
   town.down.add('b')
   town.silent.add('b')
   await expect(a.ask(key, bytesOf('1'), { wait: 500 })).rejects.toMatchObject({
@@ -191,7 +191,7 @@ test('nobody is asked who is known to be down, though others still take it for t
   })
 })
 
-test('a lost lock ends what it guarded, and the part begins anew', async () => {
+test("a lost lock aborts the shard's signal, and the shard restarts", async () => {
   const town = new Town()
   const signals: AbortSignal[] = []
   const a = join(town, 'a', { parts: 1, start: (_part, { signal }) => void signals.push(signal) })
@@ -203,7 +203,7 @@ test('a lost lock ends what it guarded, and the part begins anew', async () => {
   expect(town.tokens.get('rooms/0')).toEqual([1, 2])
 })
 
-/** One part whose program takes its time to answer, and a question to it that is under way. */
+/** Creates a group with one shard and a request whose handler waits for `answer`. */
 async function answering(options: Partial<ShareOptions> = {}) {
   const town = new Town()
   const [asked, answer] = [deferred<undefined>(), deferred<Uint8Array>()]
@@ -224,25 +224,25 @@ async function answering(options: Partial<ShareOptions> = {}) {
   return { town, a, seen, answer, reply }
 }
 
-test('a part that is lost stops at once, and its late answer is no success', async () => {
+test('a lost shard stops immediately, and its request in flight fails with share.unsure', async () => {
   const { town, a, seen, answer, reply } = await answering()
   town.lose('rooms/0')
   expect(await reply).toMatchObject({ code: 'share.unsure' })
-  // It does not begin again beside the answer that is still worked at.
+  // The shard does not restart while the old handler is still running.
   expect(seen).toEqual(['start', 'stop'])
   answer.resolve(bytesOf('late'))
   await until(() => a.own.length === 1)
   expect(seen).toEqual(['start', 'stop', 'start'])
 })
 
-test('an answer that comes after a standstill, before the loss is known, is no success', async () => {
+test('a reply produced when the lease has nearly expired fails with share.unsure', async () => {
   const { town, answer, reply } = await answering()
   town.left = ENDING / 2
   answer.resolve(bytesOf('late'))
   expect(await reply).toMatchObject({ code: 'share.unsure' })
 })
 
-test('a question ends in its time also where this program is the owner', async () => {
+test('the request timeout also applies if the owner is local', async () => {
   const { a, answer } = await answering()
   const reply = a.ask('key', bytesOf('2'), { wait: 20 }).catch((error: unknown) => error)
   const first = await Promise.race([reply, sleep(2000, 'waits on', { ref: false })])
@@ -250,7 +250,7 @@ test('a question ends in its time also where this program is the owner', async (
   expect(first).toMatchObject({ code: 'share.unsure' })
 })
 
-test('nothing is stopped that others may have by now', async () => {
+test('stop is not called once the lease has expired', async () => {
   const { town, a, seen, answer } = await answering()
   town.left = 0
   town.lose('rooms/0')
@@ -261,7 +261,7 @@ test('nothing is stopped that others may have by now', async () => {
   expect(seen).toEqual(['start', 'start'])
 })
 
-test('a part that cannot start is given back, said why, and tried again', async () => {
+test('a shard whose start throws is released with a warning and retried', async () => {
   const town = new Town()
   let tries = 0
   const a = join(town, 'a', {
@@ -275,7 +275,7 @@ test('a part that cannot start is given back, said why, and tried again', async 
   expect(town.warnings).toEqual([expect.stringMatching(/rooms.*`start`.* 0 .*no room$/)])
 })
 
-test('a group has one number of parts: who comes later with another is refused', async () => {
+test('joining with a different shard count, twice, or with invalid options is rejected', async () => {
   const town = new Town()
   const a = join(town, 'a', { parts: 2 })
   expect(() => join(town, 'b', { parts: 4 })).toThrow(
@@ -288,7 +288,7 @@ test('a group has one number of parts: who comes later with another is refused',
   expect(() => town.share('a', 'ro\noms', { parts: 2 })).toThrow(
     expect.objectContaining({ code: 'share.name' }),
   )
-  // Two that began at the same time, before either heard of the other.
+  // Simulates two members that join concurrently, before either has seen the other.
   town.deaf = true
   const d = join(town, 'd', { parts: 4 })
   town.deaf = false
@@ -297,7 +297,7 @@ test('a group has one number of parts: who comes later with another is refused',
   await expect(d.ask('x', bytesOf('y'))).rejects.toMatchObject({ code: 'share.parts' })
 })
 
-test('a program hears that numbers of two bytes are no question and no answer, and goes on', async () => {
+test('a request or response that is not a Uint8Array only causes a warning', async () => {
   const wrong = new Uint16Array([300]) as unknown as Uint8Array
   const a = join(new Town(), 'a', { answer: () => wrong })
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
@@ -310,7 +310,7 @@ test('a program hears that numbers of two bytes are no question and no answer, a
   ])
 })
 
-test('what may have been carried out is repeated only where the program says so', async () => {
+test('a request that may have been executed is retried only if it is repeatable', async () => {
   const pause = (most: number) => sleep(most)
   const replies = (...all: readonly (ShareReply | RpcError)[]) => {
     const left = [...all]
@@ -338,13 +338,13 @@ test('what may have been carried out is repeated only where the program says so'
   await expect(forward(nowhere, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
 })
 
-test('the owner of a key is known as soon as the program takes part', async () => {
+test('the owner of a key is known immediately after joining', async () => {
   const rooms = join(new Town(), 'a')
   expect(rooms.owner('lobby')?.hostId).toBe('a')
   await rooms.close()
 })
 
-test('an ask whose wait is no number ends after the usual time', async () => {
+test('a wait of NaN falls back to the default timeout with a warning', async () => {
   const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   jest.useFakeTimers()
   let pauses = 0

@@ -1,4 +1,7 @@
-/** Addresses: one spelling, both families, nothing that would need a name service. */
+/**
+ * Tests address parsing and canonical form for IPv4 and IPv6, and the choice of the advertised
+ * address.
+ */
 import { expect, test } from '@jest/globals'
 import {
   addressFrom,
@@ -15,24 +18,27 @@ test.each([
   ['FE80::A', 1, '[fe80::a]:1'],
   ['::ffff:10.0.0.1', 1, '10.0.0.1:1'],
   ['10.0.0.1', 1, '10.0.0.1:1'],
-])('%s port %i is spelt %s', (host, port, spelling) => {
+])('host %s with port %i has the canonical form %s', (host, port, spelling) => {
   expect(canonical(host, port)).toBe(spelling)
 })
 
-test('what a socket of IPv6 hears from IPv4 is spelt as IPv4', () => {
+test('an IPv4-mapped sender address is converted to IPv4', () => {
   expect(addressFrom('::ffff:127.0.0.1', 9)).toBe('127.0.0.1:9')
 })
 
-test('a socket of IPv6 reaches IPv4 by a mapped address, one of IPv4 never reaches IPv6', () => {
+test('an IPv6 socket reaches IPv4 by a mapped address, and an IPv4 socket cannot reach IPv6', () => {
   expect(new EndpointParser(6).of('10.0.0.1:5')).toEqual({ host: '::ffff:10.0.0.1', port: 5 })
   expect(new EndpointParser(4).of('[::1]:5')).toBeNull()
 })
 
-test.each(['', 'name:1', '10.0.0.1:0', '10.0.0.1:99999', 'junk'])('%j is nobody', (address) => {
-  expect(new EndpointParser(4).of(address)).toBeNull()
-})
+test.each(['', 'name:1', '10.0.0.1:0', '10.0.0.1:99999', 'junk'])(
+  '%j is not a valid endpoint',
+  (address) => {
+    expect(new EndpointParser(4).of(address)).toBeNull()
+  },
+)
 
-test('the look-up answers at once', () => {
+test('lookupNumeric calls back synchronously', () => {
   const answers: unknown[] = []
   lookupNumeric('::1', {}, (...answer) => answers.push(answer))
   expect(answers).toEqual([[null, '::1', 6]])
@@ -46,7 +52,7 @@ const NETS = [
   { name: 'eth0', address: '2001:db8::5', family: 'IPv6', internal: false },
 ]
 
-test('a wildcard is advertised as an address that other hosts can use', async () => {
+test('a wildcard bind is advertised as an address that other hosts can use', async () => {
   const said: string[] = []
   const reached = (host: string, version: 4 | 6, interfaces = NETS): Promise<string> =>
     ownAddress(
@@ -63,7 +69,7 @@ test('a wildcard is advertised as an address that other hosts can use', async ()
   ])
 })
 
-test('of several addresses that one is advertised from which the seeds are reached', async () => {
+test('the advertised address is the one that routes to the seeds', async () => {
   const said: string[] = []
   const resolver = {
     addresses: (host: string) =>
@@ -80,7 +86,7 @@ test('of several addresses that one is advertised from which the seeds are reach
   const bound = { host: '0.0.0.0', port: 7, version: 4 } as const
   expect(await ownAddress(bound, { ...around, seeds: ['lost:1', 'seed:7946'] })).toBe('10.7.0.1:7')
   expect(said).toEqual([])
-  // Seeds on this host lead nowhere else.
+  // A seed on loopback gives no usable source address.
   expect(await sourceOf('127.0.0.9', 7946)).toBe('127.0.0.1')
   const local = {
     ...around,
@@ -90,7 +96,7 @@ test('of several addresses that one is advertised from which the seeds are reach
   expect(await ownAddress(bound, { ...local, seeds: ['me:7946'] })).toBe('10.1.2.3:7')
 })
 
-test('sockets of IPv4 are never advertised by an address of IPv6', async () => {
+test('an IPv4 socket is never advertised with an IPv6 address', async () => {
   const around = {
     interfaces: NETS,
     seeds: ['seed:7946'],

@@ -1,4 +1,4 @@
-/** Frames come out as they went in, however the stream was cut. */
+/** Tests length-prefixed framing on TCP streams. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { FrameCutter, HEADER } from '../../../src/agent/data/rpc-frame.js'
@@ -8,7 +8,7 @@ function wire(frames: readonly Uint8Array[]): Buffer {
   return Buffer.concat(frames.flatMap((frame) => [frameHeader(frame.length), frame]))
 }
 
-test('frames come out whole and in order, wherever the pieces end', () => {
+test('frames are decoded intact and in order under any chunking', () => {
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
@@ -29,13 +29,13 @@ test('frames come out whole and in order, wherever the pieces end', () => {
   )
 })
 
-test('the longest frame passes, one byte more is junk', () => {
+test('a frame at the size limit is accepted, and one byte more is rejected', () => {
   const longest = new FrameReader()
   expect(longest.push(wire([new Uint8Array(FRAME_LIMIT)]))).toHaveLength(1)
   expect(new FrameReader().push(frameHeader(FRAME_LIMIT + 1))).toBe('oversized')
 })
 
-test('a length alone sets no memory aside, on whichever port', () => {
+test('a frame header alone allocates no buffer, in the gossip and RPC decoders', () => {
   const claim = Buffer.alloc(HEADER)
   claim.writeUInt32BE(FRAME_LIMIT, 4)
   const before = process.memoryUsage().arrayBuffers

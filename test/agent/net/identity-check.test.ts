@@ -1,10 +1,10 @@
-/** Who is asked whether a node lives already. */
+/** Tests the startup check for another running agent with the same host ID. */
 import { expect, test } from '@jest/globals'
 import { heldBy } from '../../../src/agent/net/identity-check.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
 import { Wires } from '../../../src/agent/net/wires.js'
 
-test('members are asked where a node lives, however many seeds are names', async () => {
+test('the identity check queries known members even if many seeds are host names', async () => {
   const [bound, member] = [await bindSockets('127.0.0.1', 0), await bindSockets('127.0.0.1', 0)]
   const wires = new Wires(bound)
   const other = new Wires(member)

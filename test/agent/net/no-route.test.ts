@@ -1,11 +1,13 @@
-/** A host that starts before its network: no route is an answer, and nothing that an agent may die of. */
+/**
+ * Tests startup on a host whose network is not up yet. A missing route must not crash the agent.
+ */
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 
 const alone = ['--map-root-user', '--net']
 const isPossible = spawnSync('unshare', [...alone, 'true']).status === 0
 const here = isPossible ? test : test.skip
-here('without a route there is no own address towards a seed, and nobody lives there', () => {
+here('without a route, the source address lookup and the seed probe return nothing', () => {
   const script = new URL('no-route.ts', import.meta.url).pathname
   const args = [...alone, process.execPath, '--import', 'tsx', script]
   const { stdout, stderr } = spawnSync('unshare', args, { encoding: 'utf8' })

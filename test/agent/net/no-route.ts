@@ -1,4 +1,7 @@
-/** What an agent finds out on a host without any network; `no-route.test.ts` runs this in such a one. */
+/**
+ * Prints the results of the source address lookup and the seed probe. `no-route.test.ts` runs this
+ * in an empty network namespace.
+ */
 import { whoLivesAt } from '../../../src/agent/net/identity-check.js'
 import { sourceOf } from '../../../src/agent/net/own-address.js'
 import { unshielded } from '../../../src/agent/net/shield.js'

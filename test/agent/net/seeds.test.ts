@@ -1,6 +1,6 @@
 /**
- * Seeds against a name service of the test's own, in fake time; and what the readiness makes of
- * them.
+ * Tests seed resolution against a fake DNS resolver with fake timers, and how seeds affect
+ * readiness.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
@@ -50,14 +50,14 @@ afterEach(() => {
   jest.useRealTimers()
 })
 
-test('numeric seeds are handed on as they are, in one spelling, and not asked again', async () => {
+test('numeric seeds are canonicalized and never resolved again', async () => {
   const { list, told } = scene(['10.0.0.1:7946', '[0:0::1]:7946'], {})
   await list.start()
   expect(told).toEqual([['10.0.0.1:7946', '[::1]:7946']])
   expect(jest.getTimerCount()).toBe(0)
 })
 
-test('an agent of IPv4 takes addresses of IPv6 only from a name that has no others', async () => {
+test('an IPv4 agent uses the IPv6 addresses of a name only if it has no others', async () => {
   const names: Names = {
     both: ['2001:db8::1', '10.0.0.1'],
     own: ['2001:db8::9', '10.0.0.9'],
@@ -70,7 +70,7 @@ test('an agent of IPv4 takes addresses of IPv6 only from a name that has no othe
   expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::2]:7946']])
 })
 
-test('a name stands for all its addresses but our own, and is asked again', async () => {
+test("a name resolves to all its addresses except the agent's own, and is refreshed every 30 s", async () => {
   const names: Names = { 'seed.example': ['10.0.0.1', '10.0.0.9', '2001:db8::1'] }
   const { list, told, rests } = scene(['seed.example:7946'], names)
   await list.start()
@@ -86,7 +86,7 @@ test('a name stands for all its addresses but our own, and is asked again', asyn
   expect(told).toHaveLength(2)
 })
 
-test('sockets that listen everywhere are also found at the loopback address that a hosts file gives to the own name', async () => {
+test('a socket on all interfaces treats any loopback address with its port as itself', async () => {
   jest.useRealTimers()
   const [everywhere, here] = [await bindSockets('0.0.0.0', 0), await bindSockets('127.0.0.1', 0)]
   const [all, one] = [new Wires(everywhere), new Wires(here)]
@@ -102,7 +102,7 @@ test('sockets that listen everywhere are also found at the loopback address that
   one.close()
 })
 
-test('sockets at one address are found at a loopback address only if a name stands for it', () => {
+test('a socket on one address treats a loopback address as itself only if it came from a name', () => {
   const nothing = { udp: createSocket('udp4'), tcp: createServer(), version: 4 } as const
   const wires = new Wires({ ...nothing, host: '192.0.2.7', port: 7946 })
   const found = ['127.0.1.1:7946', '127.0.1.1:7947', '192.0.2.7:7946', '192.0.2.8:7946'].map(
@@ -128,7 +128,7 @@ test('SRV records give host and port', async () => {
   list.stop()
 })
 
-test('what cannot be resolved is tried again soon, and complained of once a minute', async () => {
+test('a failed lookup is retried quickly and reported once a minute', async () => {
   const names: Names = {}
   const { list, told, rests, problems, asked } = scene(['seed.example:7946'], names)
   await list.start()
@@ -155,7 +155,7 @@ test('what cannot be resolved is tried again soon, and complained of once a minu
   list.stop()
 })
 
-test('seeds that are added while others are resolved do not double the questions from then on', async () => {
+test('adding seeds during a lookup does not start a second refresh timer', async () => {
   const names: Names = { 'one.example': ['10.0.0.1'], 'two.example': ['10.0.0.2'] }
   const { list, told, asked } = scene(['one.example:7946'], names)
   await Promise.all([list.start(), list.add(['two.example:7946'])])
@@ -168,7 +168,7 @@ test('seeds that are added while others are resolved do not double the questions
   expect(jest.getTimerCount()).toBe(0)
 })
 
-test('a seed that is added to as many as are kept takes the place of the oldest', async () => {
+test('a seed added to a full list evicts the oldest', async () => {
   const seeds = Array.from({ length: 64 }, (_, i) => `10.0.1.${i}:7946`)
   const { list, told } = scene(seeds, {})
   await list.start()
@@ -176,7 +176,7 @@ test('a seed that is added to as many as are kept takes the place of the oldest'
   expect(told.at(-1)).toEqual([...seeds.slice(1), '10.0.0.2:7946'])
 })
 
-test('a name that is lost keeps the addresses it had', async () => {
+test('a name that stops resolving keeps its last addresses', async () => {
   const names: Names = { 'seed.example': ['10.0.0.1'] }
   const { list, told } = scene(['seed.example:7946'], names)
   await list.start()
@@ -211,16 +211,16 @@ test('an agent without seeds is ready once it has started', () => {
   )
 })
 
-test('an agent that stops is not ready', () => {
+test('an agent that is stopping is not ready', () => {
   expect(readiness({ ...calm, stopping: true }).reasons[0]?.code).toBe('stopping')
 })
 
-test('a seed that is this agent alone asks for nobody else', () => {
+test('an agent whose only seed is itself is ready', () => {
   const seeds = [{ seed: 'self.example:1', addresses: [], problem: undefined }]
   expect(readiness({ ...calm, seeds }).ready).toBe(true)
 })
 
-test('every seed that is in the way is named with its reason, until somebody was met', () => {
+test('readiness lists each failing seed with its reason until the agent has joined', () => {
   const seeds = [
     { seed: '10.0.0.1:1', addresses: ['10.0.0.1:1'], problem: undefined },
     { seed: 'two.example:1', addresses: ['10.0.0.2:1'], problem: undefined },
@@ -243,7 +243,7 @@ test('every seed that is in the way is named with its reason, until somebody was
   expect(readiness({ ...calm, seeds, joined: true }).ready).toBe(true)
 })
 
-test('one target of an SRV record that has no address does not lose the others', async () => {
+test('an unresolvable SRV target does not affect the other targets', async () => {
   const names: Names = {
     '_murmur._udp.example': ['gone.example', 'n2.example'],
     'n2.example': ['10.0.0.2'],
@@ -256,7 +256,7 @@ test('one target of an SRV record that has no address does not lose the others',
   expect(problems).toEqual([expect.stringContaining('ENOTFOUND gone.example')])
 })
 
-test('a name service that hangs holds up no seed that is known without it', async () => {
+test('a hung DNS lookup does not delay numeric seeds', async () => {
   const told: unknown[] = []
   const list = new SeedLookup({
     seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],

@@ -1,7 +1,4 @@
-/**
- * Sockets on loopback: frames both ways on one connection, endings with their reasons, and the
- * bounds.
- */
+/** Tests the gossip sockets on loopback: frames in both directions, close reasons, and limits. */
 import { afterEach, expect, test } from '@jest/globals'
 import { connect, createServer, type Socket } from 'node:net'
 import { once } from 'node:events'
@@ -18,12 +15,11 @@ interface Peer {
   readonly address: string
   readonly streams: Streams
   readonly datagrams: Datagrams
-  /** What it heard and saw end, in order. */
+  /** The received messages and close notifications, in order. */
   readonly heard: string[]
   readonly from: string[]
 }
 
-/** Undone after each test. */
 const undo: (() => void)[] = []
 
 afterEach(() => {
@@ -75,7 +71,7 @@ test.each(['127.0.0.1', '::1'])('UDP and TCP share one port number on %s', async
   await until(() => b.heard.includes('framed'))
 })
 
-test('an answer goes out on the connection that the frame came by', async () => {
+test('a reply reuses the inbound connection', async () => {
   const [a, b] = [await peer(), await peer()]
   a.streams.send(b.address, Buffer.from('question'))
   await until(() => b.heard.length === 1)
@@ -87,7 +83,7 @@ test('an answer goes out on the connection that the frame came by', async () => 
   expect(a.from).toEqual([b.address])
 })
 
-test('nobody listening is a refusal, an impossible address a loss', async () => {
+test('a closed port is reported as refused, and an invalid address as lost', async () => {
   const a = await peer()
   const gone = await bindSockets('127.0.0.1', 0)
   gone.udp.close()
@@ -100,8 +96,8 @@ test('nobody listening is a refusal, an impossible address a loss', async () => 
   expect(a.heard).toContain('closed name.example:7 lost')
 })
 
-test('idle connections are closed in silence', async () => {
-  // Longer than a busy machine leaves a process standing with a frame unread.
+test('idle connections are closed without notification', async () => {
+  // Long enough that a busy machine does not time out before the frame is read.
   const idle = 1000
   const [a, b] = [await peer('127.0.0.1', { idle }), await peer('127.0.0.1', { idle })]
   a.streams.send(b.address, Buffer.from('x'))
@@ -110,7 +106,7 @@ test('idle connections are closed in silence', async () => {
   expect([...a.heard, ...b.heard]).toEqual(['x'])
 })
 
-test('a held one stays open though it is quiet, and its end is told', async () => {
+test('a persistent connection stays open when idle, and its end is reported', async () => {
   const idle = 300
   const [a, b] = [await peer('127.0.0.1', { idle }), await peer('127.0.0.1', { idle })]
   a.streams.send(b.address, Buffer.from('question'), 'own')
@@ -128,14 +124,14 @@ test('a held one stays open though it is quiet, and its end is told', async () =
   expect(a.heard[1]).toBe(`closed ${b.address} ended`)
 })
 
-test('a held one on which no answer comes is lost', async () => {
+test('a persistent connection that never gets a reply is reported as lost', async () => {
   const [a, b] = [await peer('127.0.0.1', { idle: 300 }), await peer()]
   a.streams.send(b.address, Buffer.from('question'), 'own')
   await until(() => a.heard.length === 1)
   expect(a.heard).toEqual([`closed ${b.address} lost`])
 })
 
-test('a peer that breaks off is told as lost', async () => {
+test('a connection closed by the peer is reported as lost', async () => {
   const [a, b] = [await peer(), await peer()]
   a.streams.send(b.address, Buffer.from('x'))
   await until(() => b.heard.length === 1)
@@ -144,7 +140,7 @@ test('a peer that breaks off is told as lost', async () => {
   expect(a.heard).toEqual([`closed ${b.address} lost`])
 })
 
-test('a length over the limit ends the connection and is counted as junk', async () => {
+test('an oversized frame closes the connection and is counted', async () => {
   const a = await peer()
   const client = rawClient(a.address)
   client.write(frameHeader(FRAME_LIMIT + 1))
@@ -153,7 +149,7 @@ test('a length over the limit ends the connection and is counted as junk', async
   await until(() => a.streams.open === 0)
 })
 
-test('junk at full speed leaves the others alone', async () => {
+test('a flood of malformed input does not affect other peers', async () => {
   const [a, b] = [await peer(), await peer()]
   for (let i = 0; i < 30; i++) {
     const client = rawClient(a.address)
@@ -165,7 +161,7 @@ test('junk at full speed leaves the others alone', async () => {
   await until(() => b.datagrams.received > 0)
 })
 
-test('one connection more than the bound closes the one that was quiet for longest', async () => {
+test('a connection beyond the limit evicts the one that has been idle longest', async () => {
   const a = await peer('127.0.0.1', { most: 2 })
   const [first, second] = [rawClient(a.address), rawClient(a.address)]
   await until(() => a.streams.open === 2)
@@ -177,7 +173,7 @@ test('one connection more than the bound closes the one that was quiet for longe
   expect(first.destroyed).toBe(false)
 })
 
-test('ten times as many as there is room for, who say nothing or never finish, keep no peer out', async () => {
+test('many silent or stalled connections do not lock out peers', async () => {
   const a = await peer('127.0.0.1', { most: 8, unfinished: FRAME_LIMIT })
   const friends = [rawClient(a.address), rawClient(a.address)]
   friends.forEach((friend, i) =>
@@ -197,14 +193,14 @@ test('ten times as many as there is room for, who say nothing or never finish, k
   expect(friends.map(({ destroyed }) => destroyed)).toEqual([false, false])
 })
 
-test('two frames of the largest size may be sent in one turn', async () => {
+test('two frames of the maximum size can be sent in one tick', async () => {
   const [a, b] = [await peer(), await peer()]
   for (let i = 0; i < 2; i++) a.streams.send(b.address, Buffer.alloc(FRAME_LIMIT))
   expect(a.streams.overflowed).toBe(0)
   await until(() => b.streams.framesIn === 2)
 })
 
-test('a peer that does not read is dropped when too much is unsent', async () => {
+test('a peer that does not read is disconnected when the send buffer overflows', async () => {
   const deaf = createServer((socket) => {
     socket.pause()
     socket.on('error', () => undefined)
@@ -224,35 +220,38 @@ test('a peer that does not read is dropped when too much is unsent', async () =>
   expect(a.heard).toEqual([`closed ${address} lost`])
 })
 
-test('a datagram to nowhere is counted and forgotten', async () => {
+test('a datagram to an unusable address is dropped and counted', async () => {
   const a = await peer()
   a.datagrams.send('name.example:7', Buffer.from('x'))
   a.datagrams.send('[::1]:7', Buffer.from('x'))
   expect(a.datagrams.unsent).toBe(2)
 })
 
-test.each(['TCP', 'UDP'])('a port whose %s side is taken is refused whole', async (side) => {
-  const taken = await bindSockets('127.0.0.1', 0)
-  if (side === 'TCP') taken.udp.close()
-  else {
-    taken.tcp.close()
-    await once(taken.tcp, 'close')
-  }
-  const refused = bindSockets('127.0.0.1', taken.port)
-  await expect(refused).rejects.toThrow(OperatorError)
-  await expect(refused).rejects.toMatchObject({
-    code: 'port.taken',
-    message: expect.stringContaining(`${side} 127.0.0.1:${taken.port} (--bind)`),
-  })
-  const last = side === 'TCP' ? taken.tcp : taken.udp
-  last.close()
-  await once(last, 'close')
-  const again = await bindSockets('127.0.0.1', taken.port)
-  again.udp.close()
-  again.tcp.close()
-})
+test.each(['TCP', 'UDP'])(
+  'binding fails and releases both sockets if the %s port is in use',
+  async (side) => {
+    const taken = await bindSockets('127.0.0.1', 0)
+    if (side === 'TCP') taken.udp.close()
+    else {
+      taken.tcp.close()
+      await once(taken.tcp, 'close')
+    }
+    const refused = bindSockets('127.0.0.1', taken.port)
+    await expect(refused).rejects.toThrow(OperatorError)
+    await expect(refused).rejects.toMatchObject({
+      code: 'port.taken',
+      message: expect.stringContaining(`${side} 127.0.0.1:${taken.port} (--bind)`),
+    })
+    const last = side === 'TCP' ? taken.tcp : taken.udp
+    last.close()
+    await once(last, 'close')
+    const again = await bindSockets('127.0.0.1', taken.port)
+    again.udp.close()
+    again.tcp.close()
+  },
+)
 
-test('an address of another machine is refused, and an unknown host too', async () => {
+test('binding to a non-local address or an unknown host fails', async () => {
   await expect(bindSockets('192.0.2.1', 0)).rejects.toMatchObject({ code: 'address.absent' })
   await expect(bindSockets('no-such-host.invalid', 0)).rejects.toMatchObject({
     code: 'host.unknown',

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-test('workers of node:cluster that take any free port get ports of their own', async () => {
+test('node:cluster workers that bind port 0 each get their own ports', async () => {
   const script = new URL('workers.ts', import.meta.url).pathname
   const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', script])
   const places = (JSON.parse(stdout) as string[]).flatMap((said) => said.split(' '))

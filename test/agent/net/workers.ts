@@ -1,4 +1,7 @@
-/** Two workers of `node:cluster`, as pm2 starts them, with an agent each. Prints where each listens, or why it does not. */
+/**
+ * Starts two `node:cluster` workers, as pm2 does, each with an agent. Prints the addresses of each
+ * agent, or its startup error.
+ */
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 

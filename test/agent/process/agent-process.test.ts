@@ -1,4 +1,4 @@
-/** The process around an agent: signals, exit codes and what is written where. */
+/** Tests the agent process: signals, exit codes, log output, --program and systemd notification. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
 import { EventEmitter, once } from 'node:events'
@@ -20,7 +20,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(base, { recursive: true, force: true }))
 
-/** A process of the test's own: signals are emitted, outputs kept, exits noted. */
+/** A stand-in for `process` that captures output and the exit code. Tests emit signals on it. */
 class FakeHost extends EventEmitter {
   readonly env: Record<string, string> = {}
   readonly stdout = new PassThrough()
@@ -56,7 +56,7 @@ function begin(
 test.each([
   ['SIGTERM', '"drained":true'],
   ['SIGINT', '"drained":false'],
-])('%s ends it well, and says every event as a line of JSON', async (signal, how) => {
+])('%s stops the agent cleanly, and each event is logged as a JSON line', async (signal, how) => {
   const { host, code } = begin({ logFormat: 'json' })
   await until(() => host.events().includes('agent.ready'))
   host.emit(signal)
@@ -78,7 +78,7 @@ test.each([
   expect(host.listenerCount('SIGTERM')).toBe(0)
 })
 
-test('SIGHUP has files read again, as of other daemons, and ends it only where a terminal hangs up', async () => {
+test('SIGHUP reloads files, and stops the agent only if it runs in a terminal', async () => {
   const tokensFile = join(base, 'tokens')
   await writeFile(tokensFile, `${newGrant('ann', 'read').line}\n`)
   const { host, code } = begin({ api: '127.0.0.1:0', tokensFile })
@@ -91,7 +91,7 @@ test('SIGHUP has files read again, as of other daemons, and ends it only where a
   expect(await code).toBe(0)
 })
 
-test('damaged rows end it with the code after which nobody starts it again', async () => {
+test('a corrupt row store exits with code 5, so supervisors do not restart', async () => {
   const rows = join(base, 'data', 'rows')
   await mkdir(rows, { recursive: true })
   await writeFile(join(rows, '000005.ldb'), '')
@@ -111,7 +111,7 @@ test('a second signal exits at once', async () => {
   await code
 })
 
-test('text is one readable line an event', async () => {
+test('the text log format has one readable line per event', async () => {
   const { host, code } = begin({})
   await until(() => host.out.includes('agent.ready'))
   host.emit('SIGTERM')
@@ -119,9 +119,9 @@ test('text is one readable line an event', async () => {
   expect(host.out.split('\n')[1]).toMatch(/^\d{4}-.*Z info {2}member\.up address=127\.0\.0\.1:\d+ /)
 })
 
-test('below the level nothing is said', async () => {
+test('nothing below the log level is written', async () => {
   const { host, code } = begin({ logLevel: 'error' })
-  // Written at the first event that an agent has.
+  // The node manifest is written at the first event, so the agent has started by then.
   await until(() => existsSync(join(base, 'data/witness.json')))
   host.emit('SIGTERM')
   await code
@@ -129,7 +129,7 @@ test('below the level nothing is said', async () => {
 })
 
 test.each(['text', 'json'])(
-  'what fails is one sentence and a next step on standard error, in %s',
+  'a startup failure is one line on stderr in %s format',
   async (logFormat) => {
     await writeFile(join(base, 'file'), '')
     const { host, code } = begin({ dataDir: join(base, 'file'), logFormat })
@@ -140,7 +140,7 @@ test.each(['text', 'json'])(
   },
 )
 
-test('its first messages name it too, with the host id that its node has', async () => {
+test('startup warnings carry the node name, and the host ID once there is one', async () => {
   const warned = async (): Promise<Record<string, unknown>> => {
     const host = new FakeHost()
     const dataDir = join(base, 'data')
@@ -156,7 +156,7 @@ test('its first messages name it too, with the host id that its node has', async
   expect(await warned()).toMatchObject({ message: 'mind this', node: 'n1', agent: 'n1', hostId })
 })
 
-test('what no restart mends has an exit code of its own', async () => {
+test('a data directory of another cluster exits with code 5', async () => {
   const first = begin({})
   await until(() => first.host.out.includes('agent.ready'))
   first.host.emit('SIGTERM')
@@ -166,7 +166,7 @@ test('what no restart mends has an exit code of its own', async () => {
   expect(host.err).toContain('belongs to cluster murmuration')
 })
 
-test('a program of its own runs inside it, and ends it when it fails', async () => {
+test('a --program that throws stops the agent with exit code 1', async () => {
   const program = join(base, 'inside.mjs')
   await writeFile(program, 'export default ({ name }) => { throw new Error(`${name} is full`) }')
   const { host, code } = begin({ program, logFormat: 'json' })
@@ -175,10 +175,10 @@ test('a program of its own runs inside it, and ends it when it fails', async () 
   expect(host.events()).toContain('self.left')
 })
 
-test('a program that still waits to join has not failed when its agent is stopped', async () => {
+test('stopping the agent while its --program waits to join is not a failure', async () => {
   const program = join(base, 'waiting.mjs')
   await writeFile(program, 'export default async (agent) => { await agent.joined }')
-  // Nobody answers there.
+  // A seed that never responds.
   const silent = createSocket('udp4').bind(0, '127.0.0.1')
   await once(silent, 'listening')
   const seeds = [`127.0.0.1:${silent.address().port}`]
@@ -191,7 +191,7 @@ test('a program that still waits to join has not failed when its agent is stoppe
   expect(exit).toBe(0)
 })
 
-test('a program that fails after its agent has ended is told of', async () => {
+test('a --program that fails after the agent has stopped is reported', async () => {
   const program = join(base, 'saving.mjs')
   const work = 'await agent.stop("now"); await new Promise(setImmediate); throw Error("not saved")'
   await writeFile(program, `export default async (agent) => { ${work} }`)
@@ -200,7 +200,7 @@ test('a program that fails after its agent has ended is told of', async () => {
   await until(() => host.err.includes('had stopped: not saved.'))
 })
 
-test('a program that cannot be loaded starts nothing', async () => {
+test('a --program that cannot be loaded prevents startup', async () => {
   const missing = begin({ program: join(base, 'none.mjs') })
   expect(await missing.code).toBe(1)
   expect(missing.host.err).toMatch(/none\.mjs: .* --program\. \(program\.missing\)/)
@@ -211,7 +211,7 @@ test('a program that cannot be loaded starts nothing', async () => {
   expect(existsSync(join(base, 'data'))).toBe(false)
 })
 
-test('a systemd unit is told that it is ready, and then that it turns', async () => {
+test('systemd gets the ready notification and watchdog pings', async () => {
   const host = new FakeHost()
   const heard = join(base, 'heard')
   const teller = `#!/bin/sh\necho "$@" "$NOTIFY_SOCKET" >>'${heard}'\n`
@@ -227,7 +227,7 @@ test('a systemd unit is told that it is ready, and then that it turns', async ()
   expect([await code, host.err]).toEqual([0, ''])
 })
 
-test('a healthy agent goes on telling systemd so after that has failed', async () => {
+test('systemd notifications continue after one fails', async () => {
   const host = new FakeHost()
   const heard = join(base, 'heard')
   const teller = `#!/bin/sh\necho "$@" >>'${heard}'\nread n <'${heard}.n'\necho $((n + 1)) >'${heard}.n'
@@ -248,7 +248,7 @@ test('a healthy agent goes on telling systemd so after that has failed', async (
   expect(said).toEqual(said.map(() => expect.stringContaining('no answer')))
 })
 
-test('without a way to tell systemd an agent runs, and says so once', async () => {
+test('without systemd-notify the agent runs and warns once', async () => {
   const host = new FakeHost()
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '10000', PATH: base })
   const { code } = begin({}, host)

@@ -1,8 +1,8 @@
-/** A start that fails closes all that it had opened. */
+/** Tests the cleanup after a failed startup. */
 import { expect, test } from '@jest/globals'
 import { closeOpened } from '../../../src/agent/process/close-opened.js'
 
-test('all is closed, the last first, also after a step that fails', async () => {
+test('closeOpened closes in reverse order and continues after a failure', async () => {
   const [closed, warnings]: [string[], string[]] = [[], []]
   const steps = [
     () => void closed.push('sockets'),

@@ -1,4 +1,7 @@
-/** One copy of a program with an HTTP server, as docs/library.md shows it: `http-copy.ts PORT BIND SEEDS`. */
+/**
+ * One instance of an application with an HTTP server, as in docs/library.md. Arguments: PORT BIND
+ * SEEDS.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { configurationOf, runAgent } from '../../../src/index.js'

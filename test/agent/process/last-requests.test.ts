@@ -1,4 +1,4 @@
-/** An HTTP server answers its last requests before the agent of its program stops. */
+/** Tests that an application's HTTP server finishes its requests before the agent stops. */
 import { expect, test } from '@jest/globals'
 import http, { createServer, type ServerResponse } from 'node:http'
 import { once } from 'node:events'
@@ -10,7 +10,7 @@ import {
 } from '../../../src/agent/process/last-requests.js'
 import { until } from '../../until.js'
 
-test('what was asked before the end is answered, and a stream of events does not delay it', async () => {
+test('draining waits for requests in flight but not for event streams', async () => {
   const waiting = new Map<string, ServerResponse>()
   const server = createServer((request, response) => {
     waiting.set(request.url ?? '', response)
@@ -30,7 +30,7 @@ test('what was asked before the end is answered, and a stream of events does not
   const stream = await ask('/events', 'text/event-stream')
   stream.response?.flushHeaders()
   const [events] = await stream.answer
-  // Clients of the Model Context Protocol take either, and mostly get JSON.
+  // Model Context Protocol clients accept both types and usually get JSON.
   const page = await ask('/page', 'application/json, text/event-stream')
 
   let isOver = false
@@ -49,9 +49,9 @@ test('what was asked before the end is answered, and a stream of events does not
 
 test.each([
   ['may stay unused for long', 60_000],
-  // So Node says it.
+  // In Node.js, 0 disables the timeout.
   ['may stay unused for ever', 0],
-])('a request is answered on a connection that %s after the end was asked for', async (_, time) => {
+])('a keep-alive connection that %s serves one more request during the drain', async (_, time) => {
   const server = createServer((_request, response) => response.end('answered'))
   server.keepAliveTimeout = time
   const last = lastRequestsOf(server)
@@ -68,13 +68,13 @@ test.each([
   const over = last()
   await until(() => !server.listening)
   expect(await ask()).toEqual([true, 200, 'close'])
-  // No client has a connection any more, so nothing is waited for.
+  // The last connection has closed, so the drain finishes.
   await over
   await expect(ask()).rejects.toMatchObject({ code: 'ECONNREFUSED' })
   agent.destroy()
 })
 
-test('clients that connect at the end are answered or refused, and no connection is reset', async () => {
+test('clients that connect during the drain are served or refused, never reset', async () => {
   const server = createServer((_, response) => response.end('answered'))
   const last = lastRequestsOf(server)
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -92,14 +92,14 @@ test('clients that connect at the end are answered or refused, and no connection
   expect(new Set(others)).toEqual(new Set([200]))
 })
 
-test('what is no server is refused with a sentence, since its agent would not stop at a signal', () => {
+test('checkServer rejects an object that is not an HTTP server', () => {
   expect(() => checkServer(createServer())).not.toThrow()
   const application = { prependListener: () => undefined, listen: createServer }
   for (const given of [application, {}])
     expect(() => checkServer(given as unknown as HttpServer)).toThrow('`http.createServer`')
 })
 
-test('nothing waits for the answers to a client that sent several requests at once and left', async () => {
+test('draining does not wait for pipelined requests of a disconnected client', async () => {
   let asked = 0
   const server = createServer(() => asked++)
   const last = lastRequestsOf(server)

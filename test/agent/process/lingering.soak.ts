@@ -1,10 +1,13 @@
-/** The process of `murmur agent` ends after its agent, so that a supervisor gets the exit code. */
+/**
+ * Tests that the `murmur agent` process exits after its agent, so that a supervisor gets the exit
+ * code.
+ */
 import { expect, test } from '@jest/globals'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildCommand, LiveCluster } from '../../cli/live-cluster.js'
 
-test('also where its program has left a timer running', async () => {
+test('the process exits after a --program failure even if a timer is still running', async () => {
   await buildCommand()
   const cluster = new LiveCluster(60_000)
   const program = join(cluster.folder, 'program.mjs')
@@ -19,7 +22,7 @@ test('also where its program has left a timer running', async () => {
   }
 }, 120_000)
 
-test('but a program finishes its work after a stop that was asked for', async () => {
+test('a --program can finish its work after a requested stop', async () => {
   await buildCommand()
   const cluster = new LiveCluster(60_000)
   const program = join(cluster.folder, 'program.mjs')

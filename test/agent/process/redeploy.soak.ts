@@ -1,4 +1,4 @@
-/** Three copies of a program are redeployed one after the other, and clients that keep their connections lose no request. */
+/** Tests a rolling redeploy of three application instances under load from keep-alive clients. */
 import { expect, test } from '@jest/globals'
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +12,7 @@ import { freeBasePort } from '../../cli/live-cluster.js'
 
 const COPIES = [0, 1, 2]
 const REDEPLOYS = 3
-/** Together they ask 200 times a second. */
+/** Together the clients send about 200 requests per second. */
 const CLIENTS = 20
 const PAUSE = 100
 
@@ -26,7 +26,7 @@ async function start(base: number, number: number): Promise<ChildProcess> {
   return copy
 }
 
-/** As a balancer does: another copy is asked if a connection is refused, and only then. */
+/** Acts like a load balancer: tries the next instance only if the connection is refused. */
 async function ask(agent: http.Agent, base: number, first: number): Promise<string> {
   for (let i = first; i < first + COPIES.length; i++) {
     const request = http.get({ host: '127.0.0.1', port: base + (i % COPIES.length), agent })
@@ -40,7 +40,7 @@ async function ask(agent: http.Agent, base: number, first: number): Promise<stri
   return 'all refused'
 }
 
-test('no request is lost while every copy is ended and started again', async () => {
+test('no request is lost while each instance is restarted in turn', async () => {
   const base = await freeBasePort()
   const copies = await Promise.all(COPIES.map((number) => start(base, number)))
   const agent = new http.Agent({ keepAlive: true })

@@ -1,4 +1,7 @@
-/** What a signal does to a program with agents in it, and with packages that listen to signals too. */
+/**
+ * Tests signal handling in an application that embeds agents and uses other packages with signal
+ * listeners.
+ */
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 
@@ -10,26 +13,33 @@ function run(...words: readonly string[]): unknown[] {
   return [stdout.trim().split('\n'), stderr, signal]
 }
 
-test('all agents stop, then the process ends, though others listen who leave the signal to us', () => {
+test('SIGTERM stops all agents and then the process, although signal-exit also listens', () => {
   expect(run()).toEqual([['drain', 'drain', 'cleaned up'], '', 'SIGTERM'])
 })
 
 const alone = ['--map-root-user', '--pid', '--kill-child']
 const here = spawnSync('unshare', [...alone, 'true']).status === 0 ? test : test.skip
-here('the first process of a container ends too, though the system spares it the signal', () => {
-  const { stdout, status } = spawnSync('unshare', [...alone, process.execPath, ...PROGRAM], OPTIONS)
-  expect([stdout, status]).toEqual(['drain\ndrain\ncleaned up\n', 143])
-})
+here(
+  'a process with PID 1 also exits, although the kernel ignores its default signal action',
+  () => {
+    const { stdout, status } = spawnSync(
+      'unshare',
+      [...alone, process.execPath, ...PROGRAM],
+      OPTIONS,
+    )
+    expect([stdout, status]).toEqual(['drain\ndrain\ncleaned up\n', 143])
+  },
+)
 
-test('a program that handles the signal itself is left alone', () => {
+test('an application with its own signal handler keeps control', () => {
   expect(run('listens')).toEqual([['mine', 'cleaned up'], '', null])
 })
 
-test('so is one that listens once, and began to before its agents ran', () => {
+test('an application with a once handler registered before the agents keeps control', () => {
   expect(run('once')).toEqual([['mine'], '', null])
 })
 
-test('what needs the agents is closed before they stop', () => {
+test('resources that depend on the agents are closed before the agents stop', () => {
   const said = ['closed', 'closed', 'drain', 'drain', 'cleaned up']
   expect(run('closes')).toEqual([said, '', 'SIGTERM'])
 })

@@ -1,6 +1,6 @@
 /**
- * A program with two copies of the library, whose agents need a moment to stop, and with `signal-exit`, which Jest brings
- * along. `signals.test.ts` runs it.
+ * The child process of `signals.test.ts`. It loads the signal module twice, each with a fake agent
+ * that stops slowly, alongside `signal-exit` (a dependency of Jest).
  */
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'

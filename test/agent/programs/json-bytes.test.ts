@@ -1,3 +1,4 @@
+/** Tests the encoding of socket.io messages: JSON with embedded binary data. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { jsonBytes, readJsonBytes } from '../../../src/agent/programs/json-bytes.js'
@@ -16,13 +17,13 @@ const { value } = fc.letrec((tie) => ({
   ),
 }))
 
-test('what JSON has, and binary data, comes back as it was', () => {
+test('JSON values and binary data round-trip', () => {
   fc.assert(
     fc.property(value, (given) => expect(readJsonBytes(jsonBytes([given]))).toEqual([given])),
   )
 })
 
-test('the rest becomes what JSON makes of it', () => {
+test('other values are converted as JSON.stringify converts them', () => {
   const given = { at: new Date(0), none: undefined, list: [undefined], view: new Float32Array([1]) }
   expect(readJsonBytes(jsonBytes(given))).toEqual({
     at: '1970-01-01T00:00:00.000Z',
@@ -33,7 +34,7 @@ test('the rest becomes what JSON makes of it', () => {
   expect(() => jsonBytes({ big: 1n })).toThrow('BigInt')
 })
 
-test('binary data is a Buffer, as socket.io gives it, whatever the message came in', () => {
+test('binary data is decoded as a Buffer, as socket.io expects', () => {
   const [read] = readJsonBytes(new Uint8Array(jsonBytes([Uint8Array.of(1)]))) as [unknown]
   expect(Buffer.isBuffer(read)).toBe(true)
 })

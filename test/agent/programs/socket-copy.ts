@@ -1,4 +1,7 @@
-/** A copy of a program with sockets, which a test can kill or stop: `socket-copy.ts DATA_DIR SEED`. It prints where it listens. */
+/**
+ * A socket.io application instance that a test can kill or suspend. Arguments: DATA_DIR SEED.
+ * Prints its URL.
+ */
 import { createServer } from 'node:http'
 import { Server } from 'socket.io'
 import { known } from '../../../src/base/assert.js'

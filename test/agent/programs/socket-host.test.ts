@@ -1,4 +1,4 @@
-/** Which copy an answer of socket.io goes to, and how copies stay known to each other. */
+/** Tests reply routing and heartbeats in the socket.io adapter, with a fake channel. */
 import { expect, jest, test } from '@jest/globals'
 import { MessageType } from 'socket.io-adapter'
 import type { Agent, ChannelOptions } from '../../../src/index.js'
@@ -6,7 +6,7 @@ import { jsonBytes } from '../../../src/agent/programs/json-bytes.js'
 import { createAdapter } from '../../../src/agent/programs/socket-io.js'
 import { until } from '../../until.js'
 
-test('an answer goes to the host id that its asker has now, which may have begun anew', async () => {
+test("a reply goes to the requester's current host ID, even if that has changed", async () => {
   const sent: string[] = []
   let options: ChannelOptions = {}
   const send = (to: string): Promise<Uint8Array> => {
@@ -29,7 +29,7 @@ test('an answer goes to the host id that its asker has now, which may have begun
   await adapter.close()
 })
 
-test('a quiet namespace sends heartbeats, though socket.io up to 4.8.1 calls no `init`', async () => {
+test('an idle namespace sends heartbeats, although socket.io up to 4.8.1 does not call `init`', async () => {
   jest.useFakeTimers()
   const sendAll = jest.fn(() => Promise.resolve([]))
   const channel = { others: [], sendAll, close: () => undefined }
@@ -37,7 +37,7 @@ test('a quiet namespace sends heartbeats, though socket.io up to 4.8.1 calls no 
   const namespace = { name: '/late', sockets: new Map(), server: { encoder: {} } }
   const adapter = createAdapter(agent)(namespace)
   sendAll.mockClear()
-  // After 10 s the others would leave its sockets out of their answers.
+  // After 10 s without a heartbeat, other instances would ignore this one's sockets.
   jest.advanceTimersByTime(9000)
   const heartbeats = sendAll.mock.calls.length
   await adapter.close()

@@ -1,4 +1,7 @@
-/** socket.io over real agents: two copies in this process, and one of its own that can be killed or stopped. */
+/**
+ * Tests the socket.io adapter over real agents: two instances in this process, and a child process
+ * that can be killed or suspended.
+ */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -30,7 +33,7 @@ async function client(url: string, namespace = ''): Promise<Socket> {
   return socket
 }
 
-/** Whether a server counts so many sockets at all copies. */
+/** Returns whether the server sees exactly this many sockets across all instances. */
 async function counts(server: Server, sockets: number): Promise<boolean> {
   return (await server.fetchSockets()).length === sockets
 }
@@ -58,14 +61,14 @@ afterAll(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-/** What the two copies are in each test. */
+/** Returns the two servers and the client connected to each. */
 function both() {
   const [a, b] = servers as [Server, Server]
   const [atA, atB] = clients as [Socket, Socket]
   return { a, b, atA, atB }
 }
 
-test('a room has sockets at several copies, and takes text and binary data', async () => {
+test('a room spans instances and delivers text and binary data', async () => {
   const { a, b, atB } = both()
   const heard: unknown[][] = []
   for (const [i, socket] of clients.entries())
@@ -84,32 +87,32 @@ test('a room has sockets at several copies, and takes text and binary data', asy
   for (const socket of clients) socket.off('news')
 })
 
-test('servers ask each other, and all sockets for an answer', async () => {
+test('acknowledgements work between servers and from all sockets', async () => {
   const { a, b, atA, atB } = both()
   b.on('load', (answer: (load: number) => void) => answer(7))
   expect(await a.serverSideEmitWithAck('load')).toEqual([7])
   atA.on('ready', (answer: (said: string) => void) => answer('a'))
   atB.on('ready', (answer: (said: string) => void) => answer('b'))
-  // socket.io keeps a timer for as long as the answers may take.
+  // The timeout is short because socket.io keeps a timer for its full length.
   const answers = (): Promise<unknown[]> => a.timeout(1000).emitWithAck('ready')
   await until(async () => (await answers().catch(() => [])).sort().join() === 'a,b')
 })
 
-test('nobody waits for copies that do not have a namespace', async () => {
+test('fetchSockets does not wait for instances that lack the namespace', async () => {
   const { a } = both()
   a.of('/own')
   await client(known(agents[0]?.url, 'an address'), '/own')
   expect(await a.of('/own').fetchSockets()).toHaveLength(1)
 })
 
-test('copies find each other in a later namespace, though socket.io up to 4.8.1 calls no `init`', async () => {
+test('instances find each other in a namespace added later, although socket.io up to 4.8.1 does not call `init`', async () => {
   const init = jest.spyOn(ClusterAdapterWithHeartbeat.prototype, 'init').mockReturnValue()
   const late = servers.map((server) => server.of('/late'))
   init.mockRestore()
   for (const { adapter } of late) await until(async () => (await adapter.serverCount()) === 2)
 })
 
-test('a copy that stands still or dies takes its own sockets with it, and no others', async () => {
+test('a suspended or dead instance affects only its own sockets', async () => {
   const { a, b, atA, atB } = both()
   const script = new URL('socket-copy.ts', import.meta.url).pathname
   const args = [
@@ -142,7 +145,7 @@ test('a copy that stands still or dies takes its own sockets with it, and no oth
   await until(() => counts(b, before).catch(() => false))
 })
 
-test('a question ends as soon as a copy is gone that did not answer', async () => {
+test('a request completes as soon as an unresponsive instance leaves', async () => {
   const opened: ChannelOptions[] = []
   const nobody = {
     name: 'socket.io',
@@ -161,7 +164,7 @@ test('a question ends as soon as a copy is gone that did not answer', async () =
   await server.of('/').adapter.close()
 })
 
-test('whoever disconnects sockets reaches those at other copies', async () => {
+test('disconnectSockets reaches sockets on other instances', async () => {
   const { a, atB } = both()
   const gone = once(atB as never, 'disconnect')
   a.disconnectSockets(true)

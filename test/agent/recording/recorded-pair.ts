@@ -1,7 +1,4 @@
-/**
- * Two nodes that talk in virtual time, one of them recorded: it starts, meets the other, is told
- * facts, and may see the other fall silent.
- */
+/** Two nodes that gossip in virtual time. The inputs of the first are recorded. */
 import { known } from '../../../src/base/assert.js'
 import type { Effect, Machine } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
@@ -21,10 +18,10 @@ export class RecordedPair {
   now = 1000
   readonly node = nodeCalled(1)
   readonly recorder: Recorder
-  /** What each said; bounded by the length of one test. */
+  /** The events of the recorded node. */
   readonly told: NodeEvent[] = []
   private readonly machines: readonly Machine<NodeCommand, NodeEvent>[]
-  /** What is to happen, soonest first; bounded by what is under way. */
+  /** Pending deliveries and timers, earliest first. */
   private readonly agenda: { readonly at: number; readonly act: () => void }[] = []
   private silent = false
 
@@ -48,17 +45,17 @@ export class RecordedPair {
     this.perform(index, this.machine(index).command(command, this.now))
   }
 
-  /** The other neither hears nor speaks from now on. */
+  /** Drops all further messages between the nodes. */
   silence(): void {
     this.silent = true
   }
 
-  /** Time passes; after each stretch the recorder's timers are given a turn by the caller. */
+  /** Advances virtual time. The caller must advance the recorder's own timers separately. */
   run(span: number): void {
     const until = this.now + span
     for (let [next] = this.agenda; next !== undefined && next.at <= until; [next] = this.agenda) {
       this.agenda.shift()
-      // Whole microseconds, as the agent's clock gives them.
+      // Rounds up to whole microseconds, like the agent's clock.
       this.now = Math.max(this.now, Math.ceil(next.at * 1000) / 1000)
       next.act()
     }

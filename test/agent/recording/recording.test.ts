@@ -1,6 +1,6 @@
 /**
- * What a node is told is written down and can be told again: whole, cut off, rotated, damaged, and
- * by a build that decides otherwise.
+ * Tests recording and replaying a node's inputs: complete, truncated, rotated and corrupt files,
+ * and replays that diverge.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
@@ -30,7 +30,7 @@ let folder = ''
 let path = ''
 
 beforeEach(() => {
-  // Those of the recorder; what waits for the disk waits for it.
+  // Fakes only the recorder's timers, so that file I/O still completes.
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
   folder = mkdtempSync(join(tmpdir(), 'murmur-recording-'))
   path = join(folder, 'n1.rec')
@@ -41,7 +41,10 @@ afterEach(() => {
   rmSync(folder, { recursive: true })
 })
 
-/** The recorder works by timers of its own; they get their turn here. */
+/**
+ * Records a scenario with metadata changes and a partition. With a segment limit, it also advances
+ * the recorder's timers.
+ */
 async function recorded(segmentBytes = Infinity, keep = 100, seconds = 30): Promise<RecordedPair> {
   const files = await RecordingFiles.open(path, keep, () => undefined)
   const pair = new RecordedPair(files, segmentBytes)
@@ -79,7 +82,7 @@ describe('a recording', () => {
     expect(snapshotOf(replayer.node)).toEqual(snapshotOf(pair.node))
   })
 
-  test('cut off anywhere replays to the last whole step', async () => {
+  test('that is truncated anywhere replays up to the last complete step', async () => {
     const pair = await recorded()
     await pair.recorder.close()
     const bytes = readFileSync(path)
@@ -95,14 +98,14 @@ describe('a recording', () => {
     expect(replayOf(zeros).replay.stop).toEqual({ kind: 'end', end: { kind: 'cut' } })
   })
 
-  test('is written by the end of the process too', async () => {
+  test('is flushed when the process exits', async () => {
     const pair = await recorded()
     process.emit('exit', 0)
     expect(replayOf(readFileSync(path)).replay.steps).toBe(pair.recorder.steps)
     await pair.recorder.close()
   })
 
-  test('stops at a time and at an event, with the state of that moment', async () => {
+  test('can be replayed up to a time or an event, with the state at that point', async () => {
     const pair = await recorded()
     await pair.recorder.close()
     const bytes = readFileSync(path)
@@ -117,7 +120,7 @@ describe('a recording', () => {
     expect(seen(before.replayer, before.replay.now)).toEqual(['n1 up', 'n2 suspect'])
   })
 
-  test('goes on in segments, each of which replays by itself to where the next begins', async () => {
+  test('is rotated into segments that each replay to the start of the next', async () => {
     const pair = await recorded(1, 3, 300)
     await pair.recorder.close()
     const numbers = [...Array(50).keys()].filter((n) => existsSync(`${path}.${n}`))
@@ -138,13 +141,14 @@ describe('a recording', () => {
       if (next === undefined) expect(replay.traceHash).toBe(pair.recorder.traceHash)
       else {
         expect([next.head.steps, next.start]).toEqual([head.steps + replay.steps, end])
-        // The snapshot alone is larger than a segment was to be: it is not written again for each few steps.
+        // The snapshot alone exceeds the segment limit. That must not cause a rotation every few
+        // steps.
         expect(replay.steps).toBeGreaterThan(100)
       }
     }
   })
 
-  test('keeps up with an agent that takes many steps in each turn of the event loop', async () => {
+  test('keeps up with many steps per event-loop tick', async () => {
     const { recorder, now } = await recorded(1, 100, 1)
     const before = recorder.steps
     for (let turn = 0; turn < 150; turn++) {
@@ -156,7 +160,7 @@ describe('a recording', () => {
     expect(await numbersOf(path)).not.toEqual([])
   })
 
-  test('has a fact as it was published, though the program writes the next into the same bytes', async () => {
+  test('copies a published value, so the application may reuse the buffer', async () => {
     const pair = await recorded(Infinity, 100, 1)
     const value = Buffer.alloc(1)
     for (const next of [1, 2])
@@ -165,7 +169,7 @@ describe('a recording', () => {
     expect(replayOf(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'whole' } })
   })
 
-  test('of a former run is kept as one more segment', async () => {
+  test('of a previous run is kept as a numbered segment', async () => {
     await (await recorded()).recorder.close()
     const former = readFileSync(path)
     await (await recorded()).recorder.close()
@@ -174,12 +178,12 @@ describe('a recording', () => {
   })
 })
 
-describe('a step that differs from its record', () => {
-  test('is the first that is told, with what was expected and what was found', async () => {
+describe('a replay that diverges', () => {
+  test('stops at the first differing step, with the expected and actual outcome', async () => {
     const pair = await recorded()
     await pair.recorder.close()
     const recording = Recording.open(readFileSync(path), path, release())
-    // As if this build decided otherwise: the node has got a word in between.
+    // Simulates a build that behaves differently, by giving the node an extra command.
     recording.node.command(
       { kind: 'publish', key: 'x', value: new Uint8Array(1) },
       recording.head.now,
@@ -204,7 +208,7 @@ describe('a file that cannot be replayed', () => {
     return 'taken'
   }
 
-  test('is told apart: empty, foreign, cut in its head, damaged, of another version', async () => {
+  test('gives distinct errors if it is empty, foreign, truncated, corrupt or of another version', async () => {
     await (await recorded()).recorder.close()
     const bytes = readFileSync(path)
     const changed = (place: number): Buffer => {
@@ -227,7 +231,7 @@ describe('a file that cannot be replayed', () => {
     expect(inside.steps).toBeGreaterThan(50)
   })
 
-  test('is not taken for one that a crash cut off, where a length or its end is damaged', async () => {
+  test('is reported as corrupt, not truncated, if a length or the trailer is damaged', async () => {
     await (await recorded(Infinity, 100, 1)).recorder.close()
     const bytes = readFileSync(path)
     const recording = Recording.open(bytes, 'n1.rec', release())
@@ -239,7 +243,7 @@ describe('a file that cannot be replayed', () => {
     }
   })
 
-  test('is refused before a short one takes much memory', () => {
+  test('is rejected if its snapshot inflates beyond 16 MiB', () => {
     const head = { release: release(), hostId: 'x', name: 'n1', number: 1, steps: 0 }
     const packed = deflateSync(new Uint8Array(SNAPSHOT_BYTES + 1))
     const bytes = headBytes({ ...head, wall: 1, now: 1, hash: new Uint8Array(32) }, packed)
@@ -248,8 +252,8 @@ describe('a file that cannot be replayed', () => {
   })
 })
 
-describe('files that cannot be written', () => {
-  test('refuse the start, where they are no recording or no folder is there', async () => {
+describe('an unwritable recording path', () => {
+  test('prevents startup if it holds another file or its directory is missing', async () => {
     writeFileSync(path, 'a letter')
     await expect(RecordingFiles.open(path, 1, () => undefined)).rejects.toMatchObject({
       code: 'record.taken',
@@ -263,22 +267,25 @@ describe('files that cannot be written', () => {
 
   const full = existsSync('/dev/full') ? test : test.skip
 
-  full('end the recording with one warning, and the node goes on', async () => {
-    const warnings: string[] = []
-    const files = await RecordingFiles.open(path, 1, (why) => pair.recorder.stop(why))
-    rmSync(path)
-    symlinkSync('/dev/full', path)
-    const pair: RecordedPair = new RecordedPair(files, Infinity, (why) => warnings.push(why))
-    for (let second = 0; second < 5; second++) {
-      pair.run(1000)
-      await jest.advanceTimersByTimeAsync(1000)
-      await until(() => warnings.length > 0, 'a warning')
-    }
-    expect(warnings).toEqual([expect.stringContaining('no space left')])
-    expect(pair.node.view(pair.now).members).toHaveLength(2)
-    expect(pair.told.map((event) => event.kind)).toContain('member.up')
-    await pair.recorder.close()
-  })
+  full(
+    'stops the recording with one warning when the disk is full, and the node continues',
+    async () => {
+      const warnings: string[] = []
+      const files = await RecordingFiles.open(path, 1, (why) => pair.recorder.stop(why))
+      rmSync(path)
+      symlinkSync('/dev/full', path)
+      const pair: RecordedPair = new RecordedPair(files, Infinity, (why) => warnings.push(why))
+      for (let second = 0; second < 5; second++) {
+        pair.run(1000)
+        await jest.advanceTimersByTimeAsync(1000)
+        await until(() => warnings.length > 0, 'a warning')
+      }
+      expect(warnings).toEqual([expect.stringContaining('no space left')])
+      expect(pair.node.view(pair.now).members).toHaveLength(2)
+      expect(pair.told.map((event) => event.kind)).toContain('member.up')
+      await pair.recorder.close()
+    },
+  )
 })
 
 test('every command of a node can be recorded', () => {
@@ -313,7 +320,7 @@ test('every command of a node can be recorded', () => {
   expect(isNodeCommand(undefined)).toBe(false)
 })
 
-test('a state that is too large to be recorded is no reason not to start', async () => {
+test('a state too large to record does not prevent startup', async () => {
   const { node } = await recorded(Infinity, 100, 1)
   Object.assign(node, { history: new Uint8Array(SNAPSHOT_BYTES) })
   const said: string[] = []
@@ -331,7 +338,7 @@ test('a state that is too large to be recorded is no reason not to start', async
   await recorder?.close()
 })
 
-describe('what no snapshot takes ends the recording, and not the agent', () => {
+describe('a class that snapshots do not support', () => {
   class Unknown {
     readonly field = 1
   }
@@ -342,7 +349,7 @@ describe('what no snapshot takes ends the recording, and not the agent', () => {
       (pair) =>
         pair.command(0, Object.assign({ kind: 'rejoin' } as const, { more: new Unknown() })),
     ],
-  ])('%s', async (_, spoil) => {
+  ])('stops the recording but not the agent if it appears %s', async (_, spoil) => {
     const said: string[] = []
     const files = await RecordingFiles.open(path, 4, () => undefined)
     const pair = new RecordedPair(files, 1, (why) => said.push(why))
@@ -358,7 +365,7 @@ describe('what no snapshot takes ends the recording, and not the agent', () => {
     ).toBe('end')
   })
 
-  test('also at its start', async () => {
+  test('stops the recording but not the agent if it is present at startup', async () => {
     const { node, recorder } = await recorded(Infinity, 100, 1)
     await recorder.close()
     Object.assign(node, { more: new Unknown() })
@@ -371,7 +378,7 @@ describe('what no snapshot takes ends the recording, and not the agent', () => {
 })
 
 test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
-  'a step that ended the agent replays the same: %#',
+  'a step that threw an error replays identically: %#',
   async (error) => {
     const fail = (): never => {
       throw error
@@ -388,7 +395,7 @@ test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
   },
 )
 
-test('a copy that is named after its day is no segment', async () => {
+test('a file with a date suffix is not treated as a segment', async () => {
   const copy = `${path}.20261223`
   writeFileSync(copy, 'of an incident')
   for (const number of [5, 6, 7, 8]) writeFileSync(`${path}.${number}`, '')
@@ -398,7 +405,7 @@ test('a copy that is named after its day is no segment', async () => {
   expect(await numbersOf(path)).toEqual([6, 7, 8])
 })
 
-test('files of others that are named like segments stay as they are', async () => {
+test('unrelated files that are named like segments are left untouched', async () => {
   for (const number of [1, 2, 3]) writeFileSync(`${path}.${number}`, 'a letter', { mode: 0o400 })
   const files = await RecordingFiles.open(path, 1, () => undefined)
   await files.close()
@@ -406,7 +413,7 @@ test('files of others that are named like segments stay as they are', async () =
   expect(statSync(`${path}.3`).mode & 0o777).toBe(0o400)
 })
 
-test('zeros that a loss of power left hold up no start, unless something follows them', async () => {
+test('a file of only zeros, as left by a power failure, does not prevent startup', async () => {
   writeFileSync(path, Buffer.alloc(8192))
   await (await RecordingFiles.open(path, 4, () => undefined)).close()
   writeFileSync(path, Buffer.concat([Buffer.alloc(1024 * 1024), Buffer.from('a disk')]))
@@ -415,7 +422,7 @@ test('zeros that a loss of power left hold up no start, unless something follows
   })
 })
 
-test('a link stays, and the segments are where it leads', async () => {
+test('a symlink is kept, and segments are created next to its target', async () => {
   const link = join(folder, 'link')
   symlinkSync(path, link)
   for (let runs = 0; runs < 2; runs++) {
@@ -425,7 +432,7 @@ test('a link stays, and the segments are where it leads', async () => {
   expect([await numbersOf(link), await numbersOf(path)]).toEqual([[], [1]])
 })
 
-test('a pipe or a device, such as /dev/null, is left alone, with a warning', async () => {
+test('a pipe or device as recording path is left untouched, with a warning', async () => {
   execFileSync('mkfifo', ['-m', '666', path])
   const said: string[] = []
   const log: Log = { ...silentLog, say: (_, text) => void said.push(text) }
@@ -438,7 +445,7 @@ test('a pipe or a device, such as /dev/null, is left alone, with a warning', asy
   expect(statSync(path).mode & 0o777).toBe(0o666)
 })
 
-test('a process that ends while the next segment begins keeps the former one', async () => {
+test('an exit during rotation keeps the previous segment', async () => {
   const files = await RecordingFiles.open(path, 4, () => undefined)
   const head = { ...{ release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 } }
   const hash = new Uint8Array(32)
@@ -448,7 +455,7 @@ test('a process that ends while the next segment begins keeps the former one', a
   const isThere = (): boolean => existsSync(`${path}.1`) && existsSync(path)
   for (let turns = 0; turns < 10_000 && !isThere(); turns++) {
     await new Promise(setImmediate)
-    // The disk goes on meanwhile, and the program does not hear of it.
+    // Busy-waits, so that the file operations progress while their callbacks cannot run.
     for (let looks = 0; looks < 2000 && existsSync(`${path}.1`) && !isThere(); looks++);
   }
   files.closeNow()
@@ -457,7 +464,7 @@ test('a process that ends while the next segment begins keeps the former one', a
 })
 
 test.each(['closed', 'renamed'])(
-  'a process that ends while a segment is %s loses no step',
+  'an exit while a segment is being %s loses no step',
   async (stage) => {
     const files = await RecordingFiles.open(path, 4, () => undefined)
     const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
@@ -465,11 +472,11 @@ test.each(['closed', 'renamed'])(
     files.segment({ ...head, number: 1, hash }, new Uint8Array(9))
     for (let turns = 0; turns < 1_000_000 && statSync(path).size === 0; turns++)
       await new Promise(setImmediate)
-    // The write is on the disk; its answer comes before that of a later call.
+    // The write has reached the disk. Awaiting a later file operation lets its callback run.
     await numbersOf(path)
     files.segment({ ...head, number: 2, hash }, new Uint8Array(9))
     files.append(Buffer.from('the last steps'))
-    // The disk has done it, and the program has not heard of it yet.
+    // Simulates a rename that has completed but whose callback has not run yet.
     if (stage === 'renamed') renameSync(path, `${path}.1`)
     files.closeNow()
     const [former, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]

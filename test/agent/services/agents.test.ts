@@ -1,4 +1,4 @@
-/** Services beside real agents: what others hear of them, by every door. */
+/** Tests service discovery with real agents, through the library, the HTTP API and DNS. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -36,7 +36,6 @@ async function start(name: string, settings: object = {}): Promise<Agent> {
   return agent
 }
 
-/** A port at which nobody listens now. */
 async function freePort(): Promise<number> {
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -50,7 +49,7 @@ function portOf(server: Server): number {
   return at !== null && typeof at === 'object' ? at.port : 0
 }
 
-/** A server in a process of its own, which can be killed. */
+/** Starts an HTTP server in a child process that the test can kill. */
 async function startServer(port: number) {
   const code = `require('node:http').createServer((_, r) => r.end('ok')).listen(${port}, '127.0.0.1', () => console.log('up'))`
   const child = spawn(process.execPath, ['-e', code], { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -76,7 +75,7 @@ afterAll(async () => {
 const statesAt = (agent: Agent | undefined, name: string): string[] | undefined =>
   agent?.services(name).map(({ state }) => state)
 
-test('a service that is killed is out of the answers of all, and back with the next process', async () => {
+test('a killed service disappears from DNS, is reported, and returns when restarted', async () => {
   const [n1, n2] = agents
   const port = await freePort()
   const heard: string[] = []
@@ -88,7 +87,7 @@ test('a service that is killed is out of the answers of all, and back with the n
   await until(() => statesAt(n2, 'web')?.[0] === 'starting')
   const killed = await startServer(port)
   await until(() => statesAt(n2, 'web')?.[0] === 'up')
-  // An agent that has just started lets questions wait.
+  // A newly started agent delays DNS queries, so retry until one succeeds.
   await until(() => dns.resolve4('web.murmur.internal').then(Boolean, () => false))
   expect(await dns.resolve4('web.murmur.internal')).toEqual(['127.0.0.1'])
   expect(await dns.resolveSrv('_web._tcp.murmur.internal')).toMatchObject([{ port }])
@@ -110,7 +109,7 @@ test('a service that is killed is out of the answers of all, and back with the n
   next.kill('SIGKILL')
 })
 
-test('a service is up once its page says so, and gone with what told of it', async () => {
+test('a service is up once its HTTP check passes, and can be drained and removed', async () => {
   const [n1, n2] = agents
   let status = 503
   const server: Server = createServer((_, response) => response.writeHead(status).end('warming up'))
@@ -124,7 +123,7 @@ test('a service is up once its page says so, and gone with what told of it', asy
   await until(() => statesAt(n2, 'shop')?.[0] === 'starting')
   status = 200
   await until(() => statesAt(n2, 'shop')?.[0] === 'up')
-  // The name leads nowhere, and nothing is asked for before it is refused.
+  // The name cannot resolve, and the service is rejected before any check is sent.
   const far = { name: 'far', port: 80, host: 'far.invalid', http: '/' }
   await expect(client.addService('far', far)).rejects.toMatchObject({ code: 'services.elsewhere' })
   await client.sayHealth('shop', 'draining')
@@ -135,14 +134,14 @@ test('a service is up once its page says so, and gone with what told of it', asy
   server.close()
 })
 
-test('services with one name and port are two at two hosts', async () => {
+test('services with the same name and port on different hosts are distinct', async () => {
   const port = await freePort()
   const service = [`db:127.0.0.2:${port}`, `db:127.0.0.3:${port}`]
   const n4 = await start('n4', { service })
   expect(n4.services('db').map(({ id }) => id)).toEqual(service)
 })
 
-test('what requests told of is told again after a restart, and nothing else', async () => {
+test('only services registered through the API are restored after a restart', async () => {
   const port = await freePort()
   const before = await start('n6', { service: [`flag:${port}`] })
   const client = new Client({ agents: before.api })
@@ -156,13 +155,13 @@ test('what requests told of is told again after a restart, and nothing else', as
   expect(own).toMatchObject([{ id: 'shop/pg1', tags: ['primary'], state: 'starting' }])
 })
 
-test('an agent with more services than it can tell of does not start, and leaves nothing', async () => {
+test('too many services prevent startup and leave no data directory', async () => {
   const service = Array.from({ length: SERVICES_MAX + 1 }, (_, i) => `s${i}:${i + 1}`)
   await expect(start('n5', { service })).rejects.toMatchObject({ code: 'services.full' })
   expect(existsSync(join(folder, 'n5'))).toBe(false)
 })
 
-test('an agent that stops takes its services along, and says so first', async () => {
+test('a stopping agent marks its services as draining first', async () => {
   const [, n2] = agents
   const n3 = await start('n3')
   const port = await freePort()
@@ -177,7 +176,7 @@ test('an agent that stops takes its services along, and says so first', async ()
   server.kill('SIGKILL')
 })
 
-test('the name of a node is that of the living one, and the names above it exist', async () => {
+test('a duplicate node name resolves to the live node, and its parent names exist', async () => {
   const [, n2] = agents
   const twin = (place: string) =>
     start('db.eu', { dataDir: join(folder, place), bind: `${place}:0` })
@@ -197,7 +196,7 @@ test('the name of a node is that of the living one, and the names above it exist
   ])
 })
 
-test('with a small quota of facts a service is told of or refused, and so is its end', async () => {
+test('with a small metadata quota, every accepted service can still report failure', async () => {
   const small = await start('n8', { factQuota: 1024 })
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -1,4 +1,7 @@
-/** The catalogue reads only the rows that have changed, and must miss no kind of change. */
+/**
+ * Tests the incremental service catalogue: it rereads only members that changed, and misses no kind
+ * of change.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { World } from '../../../simulations/world.js'
@@ -17,7 +20,7 @@ const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 
 afterEach(() => void jest.restoreAllMocks())
 
-/** Four nodes, and the catalogue of the first. */
+/** Creates four simulated nodes and a catalogue on the first. */
 function watched() {
   const world = new World({ seed: 1 })
   world.boot(4)
@@ -34,7 +37,7 @@ function watched() {
   }
   const publish = (name: string, key: string, value: Uint8Array | null): void =>
     world.tell(world.host(name), { kind: 'publish', key, value })
-  /** The events since the last call, and by how much the version has grown. */
+  /** Runs the cluster, then returns the new events and the increase of the catalogue version. */
   const news = async () => {
     const { version } = catalogue
     world.run(2000)
@@ -44,7 +47,7 @@ function watched() {
   return { world, node, publish, news }
 }
 
-test('each change of a service or its node is told once, and nothing else', async () => {
+test('each change of a service or its node emits exactly one event', async () => {
   const { world, publish, news } = watched()
   for (const name of ['n1', 'n2', 'n3', 'n4']) publish(name, SERVICES_FACT, servicesBytes([WEB]))
   expect(await news()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), 1])
@@ -55,10 +58,10 @@ test('each change of a service or its node is told once, and nothing else', asyn
   expect(await news()).toEqual([['n2 failing'], 1])
   publish('n2', UNWELL_FACT, null)
   expect(await news()).toEqual([['n2 service.up'], 1])
-  // The state changes, and the facts stay.
+  // The node state changes while its metadata stays the same.
   world.tell(world.host('n2'), { kind: 'drain' })
   expect(await news()).toEqual([['n2 down'], 1])
-  // The facts change, and the state stays.
+  // The metadata changes while the node state stays the same.
   world.crash(world.host('n3'))
   world.start(world.host('n3'), [world.host('n1').address])
   expect(await news()).toEqual([['n3 gone'], 1])
@@ -68,7 +71,7 @@ test('each change of a service or its node is told once, and nothing else', asyn
   expect(await news()).toEqual([[], 0])
 })
 
-test('news of one member has no other member read', async () => {
+test('a change of one member does not reread the others', async () => {
   const { node, publish, news, world } = watched()
   for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_FACT, servicesBytes([WEB]))
   await news()

@@ -1,18 +1,18 @@
-/** Whatever a check is given, it has a result: what it threw would end the agent. */
+/** Tests that an HTTP health check always returns a result. An exception would crash the agent. */
 import { expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { checkHttp } from '../../../src/agent/services/check.js'
 
 test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.5:80/'])(
-  'the check of %s fails',
+  'the check of the invalid URL %s fails',
   async (url) => {
     const result = await checkHttp(url, 1000, new AbortController().signal)
     expect(result).toEqual({ ok: false, words: `GET ${url}: invalid URL` })
   },
 )
 
-test('a page that goes over to another protocol fails', async () => {
+test('the check fails on a 101 protocol upgrade', async () => {
   const answer =
     'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n'
   const server = createServer((socket) => socket.resume().end(answer)).unref()

@@ -1,3 +1,4 @@
+/** Tests detecting listening TCP ports from the kernel's socket tables. */
 import { expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { createServer } from 'node:net'
@@ -13,7 +14,7 @@ const TABLES = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->wh
    2: 0000000000000000FFFF00000500000A:1F95 00000000000000000000000000000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4 1
 `
 
-test('tables of the kernel are read as addresses', () => {
+test("listening addresses are parsed from the kernel's TCP tables", () => {
   const listeners = listenersIn(TABLES)
   const taken = (host: string, port: number): boolean => socketsAt(listeners, host, port).length > 0
   expect(taken('10.0.0.5', 8080)).toBe(true)
@@ -27,27 +28,25 @@ test('tables of the kernel are read as addresses', () => {
 
 const linux = process.platform === 'linux' ? test : test.skip
 
-linux(
-  'a server of this host is seen while it listens, and gets no connection by that',
-  async () => {
-    let connections = 0
-    const server = createServer(() => connections++)
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-    const at = server.address()
-    const port = at !== null && typeof at === 'object' ? at.port : 0
-    const listeners = new ListeningPorts()
-    const isSeen = (now: number): boolean =>
-      socketsAt(listeners.look(now) ?? new Map(), '127.0.0.1', port).length > 0
-    expect(isSeen(0)).toBe(true)
-    await new Promise((resolve) => server.close(resolve))
-    // Other programs of this host may have opened as many sockets meanwhile.
-    expect(isSeen(0) && isSeen(5000)).toBe(false)
-    expect(connections).toBe(0)
-    listeners.close()
-  },
-)
+linux('a local server is detected while it listens, without connecting to it', async () => {
+  let connections = 0
+  const server = createServer(() => connections++)
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const at = server.address()
+  const port = at !== null && typeof at === 'object' ? at.port : 0
+  const listeners = new ListeningPorts()
+  const isSeen = (now: number): boolean =>
+    socketsAt(listeners.look(now) ?? new Map(), '127.0.0.1', port).length > 0
+  expect(isSeen(0)).toBe(true)
+  await new Promise((resolve) => server.close(resolve))
+  // The table may be reread only later, because other processes can keep the socket count
+  // unchanged.
+  expect(isSeen(0) && isSeen(5000)).toBe(false)
+  expect(connections).toBe(0)
+  listeners.close()
+})
 
-linux('an agent that is out of files does not take that for the end of all servers', () => {
+linux('running out of file descriptors does not make all servers look stopped', () => {
   const code = `
     import { openSync } from 'node:fs'
     import { createServer } from 'node:net'

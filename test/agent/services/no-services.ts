@@ -1,4 +1,4 @@
-/** An agent beside which nothing runs. */
+/** Service sources for a fake agent that has no services. */
 import type { ServiceSources } from '../../../src/agent/services/services.js'
 
 export const noServices: ServiceSources = {

@@ -1,9 +1,10 @@
+/** Tests the health state machine of one service. */
 import { expect, test } from '@jest/globals'
 import { ServiceHealth } from '../../../src/agent/services/service-health.js'
 
 const SECOND = 1000
 
-test('a service is starting until its first check has passed, and failing once that fails twice', () => {
+test('a service is starting until its first check passes, and failing after two failed checks', () => {
   const health = new ServiceHealth(['http'])
   expect(health.standing(0).state).toBe('starting')
   health.port(true, '', 0)
@@ -18,7 +19,7 @@ test('a service is starting until its first check has passed, and failing once t
   expect(health.standing(40).state).toBe('up')
 })
 
-test('after its end a check has to pass again', () => {
+test('a service whose port closed must pass its check again', () => {
   const health = new ServiceHealth(['http'])
   health.port(true, '', 0)
   health.checked('http', true, '', 0)
@@ -29,7 +30,7 @@ test('after its end a check has to pass again', () => {
   expect(health.standing(20).state).toBe('failing')
 })
 
-test('one that drains does so until another process listens there', () => {
+test('a draining service stays draining until a new process listens on its port', () => {
   const health = new ServiceHealth([])
   health.port(true, '', 0)
   health.drain(true)
@@ -40,11 +41,11 @@ test('one that drains does so until another process listens there', () => {
   expect(health.standing(20).state).toBe('up')
 })
 
-test('each end is told at once, and one that comes and goes is called up less and less often', () => {
+test('a flapping service is held down with backoff', () => {
   const health = new ServiceHealth([])
   let changes = 0
   let last = ''
-  // For a quarter of an hour it lives for a second, and is gone for the next one.
+  // For 15 minutes the service alternates between one second up and one second down.
   for (let now = 0; now < 900 * SECOND; now += 100) {
     health.port(now % (2 * SECOND) < SECOND, 'nobody listens', now)
     const { state } = health.standing(now)
@@ -52,17 +53,17 @@ test('each end is told at once, and one that comes and goes is called up less an
     last = state
   }
   expect(changes).toBeLessThan(10)
-  // Once it stays, it is up after a minute.
+  // Once stable, the service is up again after a minute.
   health.port(true, '', 900 * SECOND)
   expect(health.standing(900 * SECOND).state).toBe('failing')
   expect(health.standing(961 * SECOND).state).toBe('up')
-  // After some quiet minutes a restart is a restart again.
+  // After a long stable period the backoff is reset.
   health.port(false, '', 3000 * SECOND)
   health.port(true, '', 3001 * SECOND)
   expect(health.standing(3001 * SECOND).state).toBe('up')
 })
 
-test('every check has to pass, and what a service says of itself is not undone by its page', () => {
+test('all checks must pass, and an HTTP check does not override a self-reported failure', () => {
   const health = new ServiceHealth(['http', 'own'])
   health.port(true, '', 0)
   health.checked('http', true, '200', 0)
@@ -76,7 +77,7 @@ test('every check has to pass, and what a service says of itself is not undone b
   expect(health.standing(30).state).toBe('up')
 })
 
-test('a heartbeat does not bring back one that drains', () => {
+test('a heartbeat does not end draining', () => {
   const health = new ServiceHealth(['own'])
   health.port(true, '', 0)
   health.drain(true)
@@ -86,7 +87,7 @@ test('a heartbeat does not bring back one that drains', () => {
   expect(health.standing(20).state).toBe('up')
 })
 
-test('a process that takes over the port at once is another one', () => {
+test('a new process on the same port ends draining and is checked again', () => {
   const health = new ServiceHealth(['http'])
   health.port(true, '', 0)
   health.checked('http', true, '', 0)
@@ -100,7 +101,7 @@ test('a process that takes over the port at once is another one', () => {
   expect(health.standing(20).state).toBe('up')
 })
 
-test('ends are forgotten also while it is stopped to be mended', () => {
+test('the flapping backoff also decays while the service is stopped', () => {
   const health = new ServiceHealth([])
   for (let second = 0; second < 20; second++) health.port(second % 2 === 0, '', second * SECOND)
   health.port(true, '', 3600 * SECOND)

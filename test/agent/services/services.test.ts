@@ -1,4 +1,7 @@
-/** The services of one agent: what it tells the others of them. */
+/**
+ * Tests the local services of an agent: health checks, persistence, and the metadata that it
+ * gossips.
+ */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -46,13 +49,13 @@ function last(key: string): Uint8Array {
 }
 const unwell = () => readUnwell(last('services.unwell')).map(({ id, state }) => `${id} ${state}`)
 
-test('an id that is too long is refused, and the others are told as before', () => {
+test('an oversized service ID is rejected without affecting other services', () => {
   expect(() => services.add('x'.repeat(256), { name: 'web', port })).toThrow('256 bytes')
   services.add('web', { name: 'web', port })
   expect(readServices(last('services'))).toMatchObject([{ id: 'web' }])
 })
 
-test('as many as there is room for may all fail, with long ids and words', () => {
+test('all accepted services can fail at once, even with long IDs and messages', () => {
   let count = 0
   const add = () => services.add(`${count}`.padEnd(255, 'x'), { name: 'web', port, heartbeat: 60 })
   const fill = () => {
@@ -65,7 +68,7 @@ test('as many as there is room for may all fail, with long ids and words', () =>
   expect(unwell()).toHaveLength(count)
 })
 
-test('other tags do not interrupt a service', () => {
+test('changing the tags of a service keeps its health state', () => {
   services.add('db', { name: 'db', port, heartbeat: 60, tags: ['replica'] })
   expect(unwell()).toEqual(['db starting'])
   services.say('db', 'up', '')
@@ -75,14 +78,14 @@ test('other tags do not interrupt a service', () => {
   expect(readServices(last('services'))).toMatchObject([{ tags: ['primary'] }])
 })
 
-test('words that change all the time are told now and then', () => {
+test('a rapidly changing status message is rate-limited', () => {
   services.add('db', { name: 'db', port })
   const before = told.length
   for (let i = 0; i < 1000; i++) services.say('db', 'failing', `at ${i}`)
   expect(told.length - before).toBeLessThan(5)
 })
 
-test('a service that takes the place of another at once gets requests again', async () => {
+test('a new process on the port of a draining service is up again', async () => {
   services.add('web', { name: 'web', port })
   services.say('web', 'draining', '')
   expect(unwell()).toEqual(['web draining'])
@@ -91,20 +94,20 @@ test('a service that takes the place of another at once gets requests again', as
   await until(() => unwell().length === 0)
 })
 
-test('so it does beside one that listens at the same port of another address', async () => {
+test('a new process is also detected if another address listens on the same port', async () => {
   const other = createServer()
   await once(other.listen(port, '127.0.0.2'), 'listening')
   services.add('web', { name: 'web', port })
   services.say('web', 'draining', '')
   server.close()
   server = createServer().listen(port, '127.0.0.1')
-  // One more socket, or the table is read only after a while.
+  // Changes the socket count, so that the kernel table is reread without delay.
   const more = createServer().listen(0, '127.0.0.1')
   await until(() => unwell().length === 0)
   for (const each of [other, more]) each.close()
 })
 
-test('a service at localhost is found, and one that a command watches there gets no connection', async () => {
+test('a service on localhost is probed by connection unless it has a command check', async () => {
   let connections = 0
   server.on('connection', () => connections++)
   services.add('db', { name: 'db', host: 'localhost', port, command: 'true' }, true)
@@ -114,12 +117,12 @@ test('a service at localhost is found, and one that a command watches there gets
   await until(() => unwell().length === 0 && connections === 1)
 })
 
-test('a check that cannot begin fails, and ends no agent', async () => {
+test('a command check that cannot be spawned fails without crashing the agent', async () => {
   services.add('web', { name: 'web', port, command: 'no\0command' })
   await until(() => readUnwell(last('services.unwell'))[0]?.words.includes('null bytes') === true)
 })
 
-test('the doctor hears of one that never comes up, gravely where no other one is', () => {
+test('a service that never comes up is reported, as critical if no other instance is up', () => {
   jest.useFakeTimers()
   isUpElsewhere = true
   services.add('db', { name: 'db', port, heartbeat: 10, forget: 120 })
@@ -134,7 +137,7 @@ test('the doctor hears of one that never comes up, gravely where no other one is
   expect([finding, readServices(last('services'))]).toEqual([undefined, []])
 })
 
-test('one that registers again has its whole time anew before it is forgotten', () => {
+test('registering again restarts the deregistration timer', () => {
   jest.useFakeTimers()
   const db = { name: 'db', port, heartbeat: 10, forget: 60 }
   services.add('db', db)
@@ -146,7 +149,7 @@ test('one that registers again has its whole time anew before it is forgotten', 
   expect(readServices(last('services'))).toEqual([])
 })
 
-test('one that drains is forgotten once it has ended, and not while it works', () => {
+test('a draining service is deregistered only after its heartbeat has expired', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 100, forget: 60 })
   services.say('db', 'up', '')
@@ -157,7 +160,7 @@ test('one that drains is forgotten once it has ended, and not while it works', (
   expect(readServices(last('services'))).toEqual([])
 })
 
-test('one that is well again is not forgotten while it is watched for a while', () => {
+test('a recovered service is not deregistered during its flapping backoff', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 1000, forget: 60 })
   for (let end = 0; end < 20; end++) {
@@ -170,7 +173,7 @@ test('one that is well again is not forgotten while it is watched for a while', 
   expect([readServices(last('services')).length, unwell()]).toEqual([1, []])
 })
 
-test('an agent that ends takes also those along that are told of meanwhile', async () => {
+test('a service added while the agent drains is also marked as draining', async () => {
   services.add('web', { name: 'web', port })
   const heard = services.drain()
   services.add('api', { name: 'api', port })
@@ -178,17 +181,17 @@ test('an agent that ends takes also those along that are told of meanwhile', asy
   await heard
 })
 
-test('a command ends with the service, and what it left behind keeps nothing open', async () => {
+test('a command check completes although it leaves a background process', async () => {
   services.add('web', { name: 'web', port, command: 'setsid sleep 3 & echo done; exit 2' })
   await until(() => readUnwell(last('services.unwell'))[0]?.words === 'exit code 2 done')
   services.remove('web')
   expect(last('services')).toHaveLength(0)
 })
 
-test('one whose address is elsewhere at a restart is kept, and its page is not read there', async () => {
+test('a restored service whose address is no longer local is kept but not checked', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-kept-'))
   const path = join(folder, 'services.json')
-  // The server of this test, by a spelling that is not taken for an address of this host.
+  // This test's own server, spelled so that it is not recognized as a local address.
   const web = { name: 'web', host: '127.1', port, http: '/health' }
   writeFileSync(path, JSON.stringify([['web', web]]))
   let heard = ''
@@ -204,13 +207,13 @@ test('one whose address is elsewhere at a restart is kept, and its page is not r
   rmSync(folder, { recursive: true })
 })
 
-test('the doctor gets the beginning of a long page', () => {
+test('the finding truncates a long check output', () => {
   services.add('db', { name: 'db', port })
   services.say('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
   expect(finding?.what).toMatch(/^db is failing, and no instance of db is up: 503 .{50,100}…$/)
 })
 
-test('a file of services that cannot be read is named', () => {
+test('an unreadable services file gives a warning', () => {
   const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
   const warnings: string[] = []
   const kept = new KeptServices(directory, (text) => void warnings.push(text))
@@ -222,7 +225,7 @@ test('a file of services that cannot be read is named', () => {
 })
 
 test.each(['draining', 'failing'] as const)(
-  'a process that has just taken the place of another stays %s where it says so',
+  'a new process that reports %s keeps that state',
   async (word) => {
     jest.useFakeTimers({ doNotFake: ['nextTick'] })
     services.add('web', { name: 'web', port })
@@ -235,7 +238,7 @@ test.each(['draining', 'failing'] as const)(
   },
 )
 
-test('one that is drained before its first connection stands goes on draining', async () => {
+test('a service drained before its first connection check stays draining', async () => {
   services.add('web', { name: 'web', host: 'localhost', port })
   services.add('other', { name: 'web', host: 'localhost', port })
   services.say('web', 'draining', '')
@@ -243,7 +246,7 @@ test('one that is drained before its first connection stands goes on draining', 
   expect(unwell()).toEqual(['web draining'])
 })
 
-test('services that the disk has refused are written when they are told again', async () => {
+test('a failed write of the services file is retried at the next registration', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
   const path = join(directory, 'services.json')
   const kept = new KeptServices(directory, () => undefined)
@@ -259,7 +262,7 @@ test('services that the disk has refused are written when they are told again', 
   expect(ids).toEqual(['web'])
 })
 
-test('one that drains goes on so with another check, and not as another process or at another port', async () => {
+test('draining survives a changed check, but not a new process or port', async () => {
   const db = { name: 'db', port, heartbeat: 60 }
   services.add('db', db)
   services.say('db', 'draining', '')

@@ -1,10 +1,10 @@
-/** Timers of an agent, as long as a caller likes. */
+/** Tests timers that are longer than the maximum delay of setTimeout. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { after } from '../../../src/agent/system/clock.js'
 
 afterEach(() => void jest.useRealTimers())
 
-test('a deadline in a hundred days does not ring at once', () => {
+test('a timer of 100 days does not fire early', () => {
   jest.useFakeTimers()
   let rings = 0
   const disarm = after(100 * 24 * 3600_000, () => rings++)

@@ -1,4 +1,4 @@
-/** Files that are read again: by whatever links they are reached, and when a signal asks for it. */
+/** Tests file watching through symlinks and replaced directories, and explicit reloads. */
 import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,11 +19,14 @@ afterEach(() => {
   rmSync(base, { recursive: true, force: true })
 })
 
-/** Watches a file. @returns resolves at the next look after a change */
+/**
+ * Watches a file.
+ * @returns a function that applies a change and waits for the watcher's callback
+ */
 function watching(name: string): (change: () => void) => Promise<void> {
   let looks = 0
   const path = join(base, name)
-  // Made under a clock that stands, it never looks by the time alone.
+  // Created under fake timers, so that periodic polling never fires.
   jest.useFakeTimers()
   watched = new FileWatch([path], () => looks++)
   jest.useRealTimers()
@@ -34,7 +37,7 @@ function watching(name: string): (change: () => void) => Promise<void> {
   }
 }
 
-test('a file behind a link is watched where it is, and where a new link leads', async () => {
+test('a symlinked file is watched at its target, also after the link changes', async () => {
   const link = (to: string): void => {
     symlinkSync(to, join(base, 'etc/next'))
     renameSync(join(base, 'etc/next'), join(base, 'etc/tokens'))
@@ -48,7 +51,7 @@ test('a file behind a link is watched where it is, and where a new link leads', 
   await seen(() => writeFileSync(join(base, 'new/tokens'), 'four'))
 })
 
-test('a look that is asked for needs no change', async () => {
+test('an explicit reload fires without a file change', async () => {
   const seen = watching('etc/missing')
   await seen(lookAtFiles)
 })
@@ -56,7 +59,7 @@ test('a look that is asked for needs no change', async () => {
 test.each([
   ['moved away', (folder: string) => renameSync(folder, `${folder}.old`)],
   ['deleted', (folder: string) => rmSync(folder, { recursive: true })],
-])('a file is watched in the folder that takes the place of one that was %s', async (_, end) => {
+])('a file is still watched after its directory was %s and replaced', async (_, end) => {
   for (const folder of ['etc', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
   const seen = watching('etc/tokens')
   await seen(() => {
@@ -66,7 +69,7 @@ test.each([
   await seen(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
 })
 
-test('a file is watched in the folder that a link on its way leads to now', async () => {
+test('a file is still watched after a symlink in its path is retargeted', async () => {
   for (const folder of ['srv', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
   symlinkSync('srv', join(base, 'current'))
   symlinkSync('../current/tokens', join(base, 'etc/tokens'))

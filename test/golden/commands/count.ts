@@ -1,4 +1,6 @@
-/** `count a suspicions.phi probes.void` */
+/**
+ * Prints a node's counters and local health score. Example: `count a suspicions.phi probes.void`.
+ */
 import { given, type Command } from '../command.js'
 
 export const count: Command = {

@@ -1,4 +1,4 @@
-/** `crash c` */
+/** Kills processes and keeps their disks. Example: `crash c`. */
 import type { Command } from '../command.js'
 
 export const crash: Command = {

@@ -1,4 +1,4 @@
-/** `cut a -> b for 3` */
+/** Drops traffic in one direction for some seconds. Example: `cut a -> b for 3`. */
 import { inflict } from '../../../simulations/fault.js'
 import { millisOf, split, type Command } from '../command.js'
 

@@ -1,4 +1,4 @@
-/** `explain c by a` */
+/** Prints one node's failure detection evidence about another. Example: `explain c by a`. */
 import { given, split, type Command } from '../command.js'
 
 export const explain: Command = {

@@ -1,4 +1,4 @@
-/** `partition a b / c d for 20` */
+/** Partitions the network for some seconds. Example: `partition a b / c d for 20`. */
 import { inflict } from '../../../simulations/fault.js'
 import { millisOf, split, type Command } from '../command.js'
 

@@ -1,4 +1,4 @@
-/** `publish b motto 700` */
+/** Publishes a metadata entry of the given size in bytes. Example: `publish b motto 700`. */
 import { given, type Command } from '../command.js'
 
 export const publish: Command = {

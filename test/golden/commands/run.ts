@@ -1,4 +1,4 @@
-/** `run 1.5` */
+/** Advances simulated time by some seconds. Example: `run 1.5`. */
 import { millisOf, type Command } from '../command.js'
 
 export const run: Command = {

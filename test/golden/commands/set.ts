@@ -1,4 +1,4 @@
-/** `set relayWait 8000`, before the first node */
+/** Overrides a gossip setting. Must precede the first node. Example: `set relayWait 8000`. */
 import { gossipSettings, settingsFor } from '../../../src/gossip/settings.js'
 import { given, type Command } from '../command.js'
 

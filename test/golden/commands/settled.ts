@@ -1,4 +1,4 @@
-/** `settled a b c` */
+/** Starts nodes as an already converged cluster. Example: `settled a b c`. */
 import type { Command } from '../command.js'
 
 export const settled: Command = {

@@ -1,4 +1,4 @@
-/** `show events ping ack of a b` */
+/** Selects which events and messages are printed. Example: `show events ping ack of a b`. */
 import { split, type Command } from '../command.js'
 
 export const show: Command = {

@@ -1,4 +1,4 @@
-/** `stall c 2.5` */
+/** Pauses a process for some seconds. Example: `stall c 2.5`. */
 import { given, millisOf, type Command } from '../command.js'
 
 export const stall: Command = {

@@ -1,4 +1,7 @@
-/** `start d by a`, `start b2 called b by a`, and `start c` for one that comes back. */
+/**
+ * Starts or restarts a node. Examples: `start d by a` (with seed a), `start b2 called b by a` (with
+ * a duplicate name), `start c` (a restart).
+ */
 import { given, split, type Command } from '../command.js'
 
 export const start: Command = {

@@ -1,4 +1,4 @@
-/** `leave c`, `drain c`, `rejoin c` */
+/** Script commands that shut a node down gracefully. Examples: `leave c`, `drain c`. */
 import type { Command } from '../command.js'
 
 function telling(kind: 'leave' | 'drain' | 'rejoin', does: string): Command {

@@ -1,4 +1,7 @@
-/** `until member.down` */
+/**
+ * Advances simulated time until an output line contains the given text. Example:
+ * `until member.down`.
+ */
 import { given, type Command } from '../command.js'
 
 const LIMIT = 120_000

@@ -1,4 +1,4 @@
-/** `view a b` */
+/** Prints the membership view of each given node. Example: `view a b`. */
 import type { Command } from '../command.js'
 
 export const view: Command = {

@@ -35,12 +35,12 @@ export interface AboutNode {
   readonly node: string
 }
 
-/** `1 node`, `3 nodes`. */
+/** Formats a count with its noun: `1 node`, `3 nodes`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
-/** `n1 is`, `n1 and n2 are`. */
+/** Lists names followed by a verb that agrees with them: `n1 is`, `n1 and n2 are`. */
 export function withVerb(names: readonly string[], singular = 'is', plural = 'are'): string {
   return `${listed(names)} ${names.length === 1 ? singular : plural}`
 }

@@ -38,7 +38,10 @@ function describeUnreachableSeed({ seed, reason }: UnreachableSeed): string {
   }
 }
 
-/** For two members of which only one has a keyring. Neither can tell which of them is right. */
+/**
+ * Steps for two members of which only one has a keyring. Neither can tell which configuration is
+ * correct.
+ */
 export const COMPARE_KEYRINGS = [
   msg`Run ${remoteCommand('status')} on both hosts. Do not change the agent that reaches the rest of
     the cluster`,
@@ -144,7 +147,7 @@ export const NETWORK_FINDINGS = {
   'address.family': defineFinding<{
     /** The address of this agent. */
     readonly address: Address
-    /** One of the members that it cannot reach, and how many others there are. */
+    /** One of the members that this agent cannot reach. `others` counts the rest. */
     readonly member: { readonly name: string; readonly address: Address }
     readonly others: number
   }>({

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 
 /** Why an agent is not a member of the ring. */
 type NonMember =
-  /** Seen by a member. The other reasons are reported by the agent itself. */
+  /** Reported by a ring member. The other reasons are reported by the affected agent itself. */
   | (AboutNode & { readonly reason: 'not-joined'; readonly isDown: boolean })
   | { readonly reason: 'joining'; readonly members: readonly string[] }
   | { readonly reason: 'rejected'; readonly detail: string }
@@ -127,7 +127,7 @@ export const NODE_FINDINGS = {
   'settings.differ': defineFinding<
     AboutNode & {
       readonly mismatches: readonly SettingMismatch[]
-      /** The node whose data directory it runs with. */
+      /** The node whose data directory this node is running with. */
       readonly swappedWith?: string
     }
   >({

@@ -15,16 +15,16 @@ import {
 
 const NO_RING = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
 
-/** A seed that has not answered with the gossip of a cluster. */
+/** A seed from which no gossip of a cluster has been received. */
 export type SilentSeed = Pick<SeedView, 'address' | 'leadsTo'>
 
-/** The predicate for a sentence whose subject is the seed. */
+/** Returns the rest of a sentence that begins with the seed, such as "does not respond". */
 export function describeSilentSeed({ leadsTo }: SilentSeed): string {
   if (leadsTo === 'self') return 'resolves to this agent itself'
   return leadsTo === 'refused' ? 'responds, but this agent rejects it' : 'does not respond'
 }
 
-/** How far the agents are with the automatic bootstrap that `expect` asks for. */
+/** Progress of the automatic bootstrap that the `expect` setting configures. */
 export interface BootstrapProgress {
   readonly expected: number
   /** Running agents that have no ring and the same `expect`, including this one. */
@@ -42,7 +42,10 @@ function describeVoters({ voters, available, needed }: VoterCount): string {
 }
 
 type LostQuorum =
-  /** Reported by a member. `down` has the addresses at which it looks for the missing voters. */
+  /**
+   * Reported by a member. `down` lists the addresses at which that member tries to reach the
+   * missing voters.
+   */
   | (VoterCount & {
       readonly epoch: number
       readonly down: readonly { readonly node: string; readonly address: Address }[]
@@ -238,7 +241,10 @@ export const RING_FINDINGS = {
       readonly reason: string
       /** '' if the wait ends without an operator. */
       readonly cause: CopyCause
-      /** Whether to offer a cancel. If the movement is blocked too, its own finding does. */
+      /**
+       * Whether to suggest cancelling the movement. False if the movement is blocked too, because
+       * that finding already suggests it.
+       */
       readonly offersCancel: boolean
     }
   >({

@@ -14,7 +14,10 @@ const COPY_KEYRING = 'Copy the keyring file from another host. Do not generate a
 /** Members that are down and would be cut off if the others took the next step now. */
 export interface AwaitedNodes {
   readonly down?: readonly string[]
-  /** Whether the keys of some of them are unknown, because they have not gossiped since the start. */
+  /**
+   * Whether the keys of some of these members are unknown, because they have not gossiped since
+   * this agent started.
+   */
   readonly isUncertain?: boolean
 }
 
@@ -43,7 +46,12 @@ export interface KeyMismatch {
   readonly address: Address
   /** 'unspecified' if the agent that reported it sent only text. */
   readonly problem:
-    'unknown-key' | 'different-key' | 'lacks-key' | 'unencrypted' | 'only-encrypted' | 'unspecified'
+    | 'unknown-key'
+    | 'different-key'
+    | 'lacks-key'
+    | 'unencrypted'
+    | 'only-encrypted'
+    | 'unspecified'
   readonly keyId?: number
 }
 
@@ -81,7 +89,7 @@ export const SECURITY_FINDINGS = {
       /** The lowest encryption mode of any running node, and the nodes that have it. */
       readonly mode: string
       readonly nodes: readonly string[]
-      /** A node that is two modes ahead, and so cannot communicate with them. */
+      /** A node that is two modes ahead, and so cannot communicate with `nodes`. */
       readonly tooFar?: { readonly name: string; readonly mode: string }
     }
   >({
@@ -141,7 +149,7 @@ export const SECURITY_FINDINGS = {
     readonly file: string
     /** YYYY-MM-DD */
     readonly expiresOn: string
-    /** Negative once it has expired. */
+    /** Negative once the certificate has expired. */
     readonly daysLeft: number
   }>({
     summary: 'the API certificate of a node expires soon or has expired',
